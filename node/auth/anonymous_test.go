@@ -98,7 +98,7 @@ func TestInvalidAnonymousUsers(t *testing.T) {
 		"{name: a, anonymous: true, addresses: []}":                     "empty list of addresses",
 		"{name: a, anonymous: true, addresses: [example.com]}":          "invalid address range",
 		"{name: a, anonymous: true, addresses: [10.0.0.0/33]}":          "invalid address range",
-		"{name: a, anonymous: true, addresses: ['::ffff:10.0.0.0/8']}":  "write an IPv4 range",
+		"{name: a, anonymous: true, addresses: ['::ffff:10.0.0.0/8']}":  "invalid address range",
 		"{name: a, anonymous: true}, {name: b, anonymous: true}":        "only one user",
 		"{name: a, anonymous: true, <<: {name: template, role: admin}}": "cannot have a role",
 	} {

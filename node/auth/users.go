@@ -117,7 +117,7 @@ type userYAML struct {
 	Addresses                     []strictyaml.Scalar
 }
 
-// Parse parses the content of a users file. Errors start with the line number.
+// Parse parses the content of a users file. Errors start with the line number, and never quote invalid text.
 func Parse(text []byte) (*Users, error) {
 	var file struct {
 		Users   []strictyaml.Mapping[userYAML]
@@ -127,7 +127,7 @@ func Parse(text []byte) (*Users, error) {
 		return nil, err
 	}
 	if err := strictyaml.Unmarshal(text, &file); err != nil {
-		return nil, err
+		return nil, withoutQuotations(err)
 	}
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
 		return nil, errors.New("line 1: the file is empty; create a user with \"baton user add\"")
@@ -188,12 +188,12 @@ func isBlank(text []byte) bool {
 // authentication, and characters that need escaping in a certificate URI.
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$`)
 
+const nameRule = "use 1 to 63 letters, digits, dots, dashes, underscores or @, starting with a letter or digit"
+
 // CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf(
-			"invalid user name %q: use 1 to 63 letters, digits, dots, dashes, underscores or @, starting with a letter or digit",
-			name)
+		return fmt.Errorf("invalid user name %q: %s", name, nameRule)
 	}
 	return nil
 }
@@ -201,17 +201,20 @@ func CheckName(name string) error {
 // parseUser parses all fields of a user. It returns the error of the first invalid field.
 func parseUser(fields userYAML) (*User, error) {
 	user := &User{}
+	parseName := func(name string) (string, error) { return name, CheckName(name) }
+	parseDestination := failWith(policy.ParseMatch, errDestination)
+	parseBool := failWith(strictyaml.ParseBool, errBool)
 	err := cmp.Or(
-		strictyaml.Set(&user.Name, fields.Name, func(name string) (string, error) { return name, CheckName(name) }),
+		strictyaml.Set(&user.Name, fields.Name, failWith(parseName, errName)),
 		strictyaml.Set(&user.passcode, fields.Passcode, parsePasscodeHash),
-		strictyaml.Set(&user.Role, fields.Role, ParseRole),
-		parseList(&user.Send, fields.Send, policy.ParseMatch),
-		parseList(&user.Receive, fields.Receive, policy.ParseMatch),
-		parseList(&user.Delete, fields.Delete, policy.ParseMatch),
-		parseList(&user.Bypass, fields.Bypass, policy.ParseMatch),
-		strictyaml.Set(&user.Anonymous, fields.Anonymous, strictyaml.ParseBool),
-		strictyaml.Set(&user.AcceptAnyLogin, fields.AcceptAnyLogin, strictyaml.ParseBool),
-		parseList(&user.Addresses, fields.Addresses, ParseAddressRange),
+		strictyaml.Set(&user.Role, fields.Role, failWith(ParseRole, errRole)),
+		parseList(&user.Send, fields.Send, parseDestination),
+		parseList(&user.Receive, fields.Receive, parseDestination),
+		parseList(&user.Delete, fields.Delete, parseDestination),
+		parseList(&user.Bypass, fields.Bypass, parseDestination),
+		strictyaml.Set(&user.Anonymous, fields.Anonymous, parseBool),
+		strictyaml.Set(&user.AcceptAnyLogin, fields.AcceptAnyLogin, parseBool),
+		parseList(&user.Addresses, fields.Addresses, failWith(ParseAddressRange, errAddresses)),
 	)
 	return user, err
 }

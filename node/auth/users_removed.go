@@ -36,11 +36,11 @@ func parseRemovals(entries map[string]strictyaml.Scalar) (map[string]time.Time, 
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		value := entries[name]
 		if err := CheckName(name); err != nil {
-			return nil, strictyaml.Errorf(value.Line, "%w", err)
+			return nil, strictyaml.Errorf(value.Line, "%w", errName)
 		}
 		at, err := time.Parse(time.RFC3339Nano, value.Text)
 		if err != nil {
-			return nil, strictyaml.Errorf(value.Line, "invalid removal time of user %s: use a time such as 2026-01-31T12:00:00Z", name)
+			return nil, strictyaml.Errorf(value.Line, "invalid removal time: use a time such as 2026-01-31T12:00:00Z")
 		}
 		removed[name] = at
 	}

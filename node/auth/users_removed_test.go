@@ -44,10 +44,10 @@ func TestRemovalSurvivesLossOfComments(t *testing.T) {
 func TestInvalidRemovalIsRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"# baton:removed ann 2026-01-31T12:00:00Z (keep this line)": `line 2: the comment "# baton:removed NAME TIME" is not supported`,
-		"removed: {ann: yesterday}":                                 "line 2: invalid removal time of user ann",
+		"removed: {ann: yesterday}":                                 "line 2: invalid removal time",
 		"removed: {a b: 2026-01-31T12:00:00Z}":                      "line 2: invalid user name",
 		"removed: [ann]":                                            "line 2: expected a mapping",
-		"removed:\n  ann:":                                          `line 3: "ann" has no value`,
+		"removed:\n  ann:":                                          "line 3: no value",
 	} {
 		_, err := auth.Parse([]byte("users: []\n" + text))
 		require.ErrorContains(t, err, want)

@@ -28,28 +28,45 @@ func TestParse(t *testing.T) {
 
 	for text, why := range map[string]string{
 		"":                                    "line 1: the file is empty",
-		"users:\n  - name: a\n    role:":      `line 3: "role" has no value`,
+		"users:\n  - name: a\n    role:":      "line 3: no value",
 		"users: []\n---\nusers: [{name: a}]":  "line 2: the file must contain only one YAML document",
 		"users: 3":                            "line 1: expected a list",
-		"user: []":                            `line 1: unknown key "user"`,
-		"users:\n  - name: a\n    sends: []":  `line 3: unknown key "sends"`,
+		"user: []":                            "line 1: unknown key",
+		"users:\n  - name: a\n    sends: []":  "line 3: unknown key",
 		"users:\n  - name: a\n  - name: a":    "line 3: duplicate user a",
-		"users:\n  - name: a\n    name: b":    `line 3: duplicate key "name"`,
+		"users:\n  - name: a\n    name: b":    "line 3: duplicate key",
 		"users:\n  - role: view":              "line 2: the user has no name",
-		"users:\n  - name: a:b":               "line 2: invalid user name \"a:b\"",
-		"users:\n  - name: a\n    role: root": "line 3: unknown role \"root\"",
+		"users:\n  - name: a:b":               "line 2: invalid user name",
+		"users:\n  - name: a\n    role: root": "line 3: unknown role",
 		"users:\n  - name: a\n    send: [a]":  "use a single /queue/ or /topic/ name",
 		"users:\n  - name: a\n    send: [\"/queue/a,/queue/b\"]": "use a single /queue/ or /topic/ name",
 		"users:\n  - name: a\n    receive: [/temp-queue/a]":      "use a single /queue/ or /topic/ name",
 		"users:\n  - name: a\n    receive: /queue/a":             "line 3: expected a list",
 		"users:\n  - name: a\n    passcode: hunter2hunter2":      "line 3: the passcode must be a password hash",
-		"users:\n  - name: a\n    passcode: \"\"":                `line 3: "passcode" has no value`,
+		"users:\n  - name: a\n    passcode: \"\"":                "line 3: no value",
 		"users:\n  - name: a\n    passcode: s1:abc:def":          "line 3: the passcode must be a password hash",
 		"users:\n  - name: a\n    passcode: p1:1:abc:def":        "line 3: a p1 password hash must have",
 	} {
 		_, err := auth.Parse([]byte(text))
 		require.ErrorContains(t, err, why, text)
 		require.NotContains(t, err.Error(), "hunter2", "a passcode is never repeated")
+	}
+}
+
+// Wherever a password is in an invalid users file, the error does not quote it.
+func TestErrorsDoNotQuoteTheFile(t *testing.T) {
+	const password = "hunter2"
+	places := []string{"%s", "users: %s", "users:\n  - %s", "users:\n  - name: a %s", "users:\n  - name: a\n    %s", "removed:\n  %s"}
+	for _, key := range []string{"passcode", "role", "send", "anonymous", "accept-any-login", "addresses"} {
+		places = append(places, "users:\n  - name: a\n    "+key+": %s", "users:\n  - name: a\n    "+key+": [%s]")
+	}
+	forms := []string{"P", "*P", "&P", "!P", "!P x", "!!int P", "{P}", "[P", "P:", "P: x", "P x: y", "{P: 1, P: 2}", `"P`, "%P", "@P"}
+	for _, place := range places {
+		for _, form := range forms {
+			text := fmt.Sprintf(place, strings.ReplaceAll(form, "P", password))
+			_, err := auth.Parse([]byte(text))
+			require.NotContains(t, fmt.Sprint(err), password, text)
+		}
 	}
 }
 
