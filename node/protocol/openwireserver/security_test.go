@@ -344,6 +344,22 @@ func TestPoisonCauseCannotForgeLogLines(t *testing.T) {
 	require.NotContains(t, written.String(), "\nlevel=ERROR")
 }
 
+// Java reads each of these names as JMSXUserID.
+func TestUserIDCannotBeForgedWithOverlongEncoding(t *testing.T) {
+	cluster := newTenants(t)
+	c := cluster.login("shop", "ID:shop")
+	consumer := cluster.login("service", "ID:service").consume(queue("orders"), nil)
+	rest := primitive.Entry{Name: "n", Value: int32(0xc1)}
+	for _, name := range []string{"\xc1\x8aMSXUserID", "JMSXUserI\xe0\x81\x84"} {
+		placeholder := strings.Repeat("?", len(name))
+		encoded := primitive.AppendMapUTF8(nil, primitive.Map{{Name: placeholder, Value: "root"}, rest})
+		m := c.message(queue("orders"), "1")
+		m.Properties = []byte(strings.Replace(string(encoded), placeholder, name, 1))
+		c.mustRequest(m)
+		require.Equal(t, primitive.AppendMapUTF8(nil, primitive.Map{rest}), consumer.want("1")[0].Message.Properties)
+	}
+}
+
 func TestUserIDCannotBeForged(t *testing.T) {
 	cluster := newTenants(t)
 	c := cluster.login("shop", "ID:shop")

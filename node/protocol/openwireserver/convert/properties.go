@@ -14,20 +14,28 @@ import (
 )
 
 // RemoveUserID removes the field UserID and the property JMSXUserID, so that a client cannot forge its
-// identity. It returns [openwire.ErrMalformed] for invalid properties.
+// identity. It also removes the properties whose names are not valid text, because Java reads an overlong UTF-8
+// sequence as an ordinary character. It returns [openwire.ErrMalformed] for invalid properties.
 func RemoveUserID(m *openwire.Message, modifiedUTF8 bool) error {
 	m.UserID = ""
-	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
+	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) && !slices.ContainsFunc(m.Properties, mayStartOverlongASCII) {
 		return nil
 	}
 	all, err := parseChecked(m.Properties)
 	if err != nil {
 		return err
 	}
-	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool { return e.Name == jms.PropertyUser })
-	m.Properties = encodeProperties(kept, modifiedUTF8)
+	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool {
+		return e.Name == jms.PropertyUser || !primitive.IsText([]byte(e.Name))
+	})
+	if len(kept) < len(all) {
+		m.Properties = encodeProperties(kept, modifiedUTF8)
+	}
 	return nil
 }
+
+// mayStartOverlongASCII reports whether b can start the encoding of an ASCII character in two or three bytes.
+func mayStartOverlongASCII(b byte) bool { return b == 0xc0 || b == 0xc1 || b == 0xe0 }
 
 // parseChecked decodes message properties. Its error is that of checkProperties.
 func parseChecked(properties []byte) (primitive.Map, error) {
