@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"time"
 
 	"github.com/charmbracelet/x/term"
@@ -139,10 +140,16 @@ func resultEncoder(cmd *cobra.Command) *json.Encoder {
 // written a result.
 func PrintFailure(cmd *cobra.Command, err error, exitCode int) {
 	if WantsJSON(cmd) && !outputOf(cmd).printed {
-		failure := map[string]any{"error": err.Error(), "code": errorCode(err, exitCode), "exit_code": exitCode}
+		failure := map[string]any{"error": hidePasswords(err.Error()), "code": errorCode(err, exitCode), "exit_code": exitCode}
 		_ = printIndentedJSON(cmd, failure) // err also goes to standard error
 	}
 }
+
+// urlPassword matches a URL up to the end of its credentials, and captures the text before the password.
+var urlPassword = regexp.MustCompile(`(://[^\s/:]*:)\S*@`)
+
+// hidePasswords replaces the passwords of the URLs in an error text, which can quote any argument.
+func hidePasswords(text string) string { return urlPassword.ReplaceAllString(text, "${1}PASSWORD@") }
 
 // FlushTimeout is how long an exiting process waits for a blocked output stream.
 const FlushTimeout = time.Second
@@ -152,7 +159,7 @@ func PrintFinal(to io.Writer, text string) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		fmt.Fprintln(to, escape.Lines(text))
+		fmt.Fprintln(to, escape.Lines(hidePasswords(text)))
 	}()
 	select {
 	case <-done:

@@ -197,7 +197,7 @@ func awaitTargets(ctx context.Context, source *client.Client, targets []*client.
 	for i, target := range targets {
 		targetPeer, err := target.Peer(ctx)
 		if err != nil {
-			return fmt.Errorf("cannot connect to --to %s over STOMP: %w", uris[i], err)
+			return fmt.Errorf("cannot connect to --to %s over STOMP: %w", hostsOf(uris[i]), err)
 		}
 		if !overlap {
 			continue
@@ -217,7 +217,7 @@ func loopError(uri string) error {
 	return cli.UsageError(
 		"--to %s is the source broker, so messages would be forwarded in a loop: "+
 			"specify another broker, or a --to-queue that does not match QUEUE",
-		uri)
+		hostsOf(uri))
 }
 
 func shareAddress(a, b []string) bool {

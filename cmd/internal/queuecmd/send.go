@@ -67,7 +67,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 	}
 	time.AfterFunc(2*time.Second, func() {
 		if c.Connections() == 0 && cmd.Context().Err() == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "no broker is available at %s yet; waiting for up to %v\n", f.uri, f.timeout)
+			fmt.Fprintf(cmd.ErrOrStderr(), "no broker is available at %s yet; waiting for up to %v\n", hostsOf(f.uri), f.timeout)
 		}
 	})
 	return c, nil

@@ -158,6 +158,25 @@ func TestEndpointsUseCredentialsOfTheDefaultContext(t *testing.T) {
 	expect(t, "status --endpoints 127.0.0.1:1", cli.ExitUnreachable, `context "b"`)
 }
 
+func TestPasswordInURLIsNeverPrinted(t *testing.T) {
+	isolate(t)
+	const url = "stomp://ann:hunter2@127.0.0.1:1"
+	for _, line := range []string{
+		"queue forward q --yes --uri URL --to URL",
+		"queue forward q --yes --uri 127.0.0.1:2 --to URL --timeout 100ms",
+		"send q --body x --uri URL --timeout 3s", // long enough for the notice that no broker is available
+		"bench messages --vs URL",
+		"status --endpoints URL",
+		"status --endpoints URL --output json",
+		"status URL",
+		"URL",
+	} {
+		code, output := run(t, strings.ReplaceAll(line, "URL", url))
+		require.NotZero(t, code, line)
+		require.NotContains(t, output, "hunter2", line)
+	}
+}
+
 func TestForwardToAClusterWithAnotherCA(t *testing.T) {
 	isolate(t)
 	for _, name := range []string{"a", "b"} {
