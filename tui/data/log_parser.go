@@ -49,7 +49,7 @@ func setLogFields(l *LogLine, fields map[string]any) {
 	if err == nil {
 		l.At = at
 	}
-	l.Level = takeField("level")
+	l.Level = component.Clean(takeField("level"))
 	msg := takeField("msg")
 
 	if _, isEvent := fields["kind"]; isEvent {
@@ -58,7 +58,8 @@ func setLogFields(l *LogLine, fields map[string]any) {
 	if node, ok := fields["node"].(string); ok && node == l.Source {
 		delete(fields, "node")
 	}
-	l.Text = strings.TrimSpace(msg + "  " + formatAttributes(fields))
+	text := strings.TrimSpace(msg + "  " + formatAttributes(fields))
+	l.Text = component.Clean(text) // decoding has turned escape sequences into control characters
 }
 
 // formatAttributes returns the fields as sorted key=value pairs, separated by spaces.

@@ -28,6 +28,18 @@ func TestParseLog(t *testing.T) {
 			`state recovered  data_dir=/tmp/zk why=a "b" c`,
 		},
 		{
+			"control characters in slog text format",
+			`time=2026-05-14T12:41:05.012Z level=WARN msg=failed login="a\x1b[8mb\nc"`,
+			"WARN",
+			`failed  login=a\x1b[8mb c`,
+		},
+		{
+			"control characters in slog JSON format",
+			`{"time":"2026-05-14T12:41:05.012Z","level":"WARN","msg":"failed\u001b[5m","login":"a\u001b[8mb"}`,
+			"WARN",
+			`failed\x1b[5m  login=a\x1b[8mb`,
+		},
+		{
 			"ZooKeeper format",
 			"2026-05-14 12:41:05,012 [myid:1] - WARN  [QuorumPeer[myid=1](plain=0.0.0.0:2181):o.a.z.s.q.Learner@300] - Unexpected exception",
 			"WARN",
