@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"golang.org/x/crypto/ssh"
 
@@ -71,19 +72,45 @@ const fingerprintExtension = "fingerprint"
 // authorizeKey implements [ssh.ServerConfig.PublicKeyCallback]. It reads the authorized_keys file on
 // each call, so that the host can add a participant without a restart.
 func (s *Server) authorizeKey(_ ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-	rest, err := os.ReadFile(s.cfg.AuthorizedKeys)
+	keys, _, err := readAuthorizedKeys(s.cfg.AuthorizedKeys)
 	if err != nil {
 		return nil, err
 	}
-	for {
-		var listed ssh.PublicKey
-		listed, _, _, rest, err = ssh.ParseAuthorizedKey(rest) // fails if no key is left
-		if err != nil {
-			return nil, err
-		}
-		if bytes.Equal(listed.Marshal(), key.Marshal()) {
-			extensions := map[string]string{fingerprintExtension: ssh.FingerprintSHA256(key)}
-			return &ssh.Permissions{Extensions: extensions}, nil
-		}
+	isSame := func(listed ssh.PublicKey) bool { return bytes.Equal(listed.Marshal(), key.Marshal()) }
+	if !slices.ContainsFunc(keys, isSame) {
+		return nil, errors.New("the key is not authorized")
 	}
+	extensions := map[string]string{fingerprintExtension: ssh.FingerprintSHA256(key)}
+	return &ssh.Permissions{Extensions: extensions}, nil
+}
+
+// readAuthorizedKeys returns the keys of an authorized_keys file that have no options. The server enforces no option,
+// such as expiry-time or from, so it must not accept the other keys. ignored holds their fingerprints.
+func readAuthorizedKeys(path string) (keys []ssh.PublicKey, ignored []string, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the authorized keys: %w", err)
+	}
+	for {
+		key, _, options, rest, err := ssh.ParseAuthorizedKey(text)
+		if err != nil { // no key is left
+			return keys, ignored, nil
+		}
+		if len(options) == 0 {
+			keys = append(keys, key)
+		} else {
+			ignored = append(ignored, ssh.FingerprintSHA256(key))
+		}
+		text = rest
+	}
+}
+
+// checkAuthorizedKeys returns an error if an authorized_keys file is unreadable, or if it has a key with options.
+func checkAuthorizedKeys(path string) error {
+	_, ignored, err := readAuthorizedKeys(path)
+	if len(ignored) > 0 {
+		return fmt.Errorf("%w: the key %s in %s has options, which Baton does not enforce; remove the options or the key",
+			ErrConfig, ignored[0], path)
+	}
+	return err
 }

@@ -115,6 +115,25 @@ func TestOnlyAuthorizedKeysLogIn(t *testing.T) {
 	require.ErrorContains(t, err, "unable to authenticate")
 }
 
+func TestKeyWithOptionsIsRefused(t *testing.T) {
+	t.Parallel()
+	s := startKeyed(t, time.Hour)
+	text := `expiry-time="20200101" ` + string(gossh.MarshalAuthorizedKey(s.ann.PublicKey()))
+	text += string(gossh.MarshalAuthorizedKey(s.bob.PublicKey()))
+	require.NoError(t, os.WriteFile(s.keyFile, []byte(text), 0o600))
+	_, err := s.dial("ann", s.ann)
+	require.ErrorContains(t, err, "unable to authenticate")
+	s.logIn(s.bob)
+
+	_, err = serve.Start(serve.Config{
+		Listen:         "127.0.0.1:0",
+		KeyFile:        filepath.Join(t.TempDir(), "host_key"),
+		AuthorizedKeys: s.keyFile,
+		Hub:            tui.NewHub(&fakeSource{}),
+	})
+	require.ErrorContains(t, err, "has options")
+}
+
 func TestLoginHasDeadline(t *testing.T) {
 	t.Parallel()
 	s := startKeyed(t, 2*time.Second)

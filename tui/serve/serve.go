@@ -98,9 +98,9 @@ func Start(cfg Config) (*Server, error) {
 	}
 	cfg = cfg.withDefaults()
 	if cfg.AuthorizedKeys != "" {
-		_, err := os.ReadFile(cfg.AuthorizedKeys)
+		err := checkAuthorizedKeys(cfg.AuthorizedKeys)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the authorized keys: %w", err)
+			return nil, err
 		}
 	}
 	hostKey, err := loadHostKey(cfg.KeyFile)
