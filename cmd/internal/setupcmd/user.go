@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/auth"
 	"baton/node/broker/destination"
-	"baton/node/broker/policy"
 )
 
 const userLong = `Manage the users file that baton node run --users reads. It holds each user's
@@ -107,11 +105,6 @@ func checkNewUser(cmd *cobra.Command, file string, entry auth.Entry, ownPasscode
 	if entry.Role != "" {
 		if _, err := auth.ParseRole(entry.Role); err != nil {
 			return cli.UsageError("--role: %w", err)
-		}
-	}
-	for _, text := range slices.Concat(entry.Send, entry.Receive, entry.Delete, entry.Bypass) {
-		if _, err := policy.ParseMatch(text); err != nil {
-			return cli.UsageError("%w", err)
 		}
 	}
 	return nil
