@@ -34,13 +34,14 @@ func TestAnnouncedSizeIsNotTrusted(t *testing.T) {
 	}
 
 	require.Eventually(t, func() bool { return b.Stats().WaitingBytes != 0 }, time.Minute, time.Millisecond)
+	// The wait must end before the server closes the silent connections.
 	var lowest, highest int64
 	require.Eventually(t, func() bool {
 		reserved := b.Stats().WaitingBytes
 		lowest = min(lowest, reserved)
 		highest = max(highest, reserved)
 		return reserved == 0
-	}, time.Minute, time.Millisecond)
+	}, 25*time.Second, time.Millisecond)
 	require.Zero(t, lowest)
 	require.LessOrEqual(t, highest, int64(len(sizes)*messageMax))
 }
