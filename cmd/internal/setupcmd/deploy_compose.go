@@ -37,6 +37,7 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, target cli.Target) error
 				d.Nodes[conflict].ID, n.ID, address)
 		}
 		warnOfUnmountedFiles(cmd.ErrOrStderr(), n)
+		warnOfUnusedDataDir(cmd.ErrOrStderr(), n)
 	}
 	return nil
 }
@@ -77,6 +78,15 @@ func warnOfUnmountedFiles(w io.Writer, n deployedNode) {
 			fmt.Fprintf(w, "warning: %s has %s: %s, but its container mounts only %s; move the file there, or add a volume\n",
 				n.ID, key, path, n.dir)
 		}
+	}
+}
+
+// warnOfUnusedDataDir reports a data-dir other than the default, because a container always uses its volume.
+func warnOfUnusedDataDir(w io.Writer, n deployedNode) {
+	dir := n.settings["data-dir"]
+	if dir != "" && !strings.HasPrefix(dir+"/", defaultDataDir+"/") {
+		fmt.Fprintf(w, "warning: %s has data-dir: %s, but its container stores the data in a Docker volume; "+
+			"to use a dedicated disk, mount it at /var/lib/docker/volumes\n", n.ID, dir)
 	}
 }
 

@@ -93,3 +93,11 @@ func TestComposeFollowsNodeDirectory(t *testing.T) {
 	_, err = runCommand(DeployCommand(), "compose --cluster prod")
 	require.ErrorContains(t, err, "prod/first and prod/first.old both contain the node n1")
 }
+
+func TestComposeWarnsOfAnUnusedDataDir(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "prod --nodes n1=a --zk a --data-dir /mnt/ssd")
+	require.Contains(t, mustRun(t, DeployCommand(), "compose --cluster prod"), "warning: n1 has data-dir: /mnt/ssd")
+	mustRun(t, InitCommand(), "plain --nodes n1=a --zk a")
+	require.NotContains(t, mustRun(t, DeployCommand(), "compose --cluster plain"), "warning:")
+}
