@@ -91,6 +91,7 @@ func clusterCommands() []*cobra.Command {
 		newCommandGroup("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
 		newCommandGroup("node", "Run, check, stop or restart a broker node, and read its logs",
 			servercmd.RunCommand(),
+			servercmd.PrepareCommand(),
 			clustercmd.ReadyCommand(),
 			clustercmd.StopCommand(),
 			clustercmd.RestartCommand(),

@@ -85,13 +85,13 @@ type deployKind struct {
 // deployKinds lists the files that baton deploy can print. prepare loads the data that a file needs,
 // and fails if the file cannot match the cluster.
 var deployKinds = []deployKind{
-	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", (*deployment).prepareSystemd},
+	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", (*deployment).prepareStatic},
 	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", (*deployment).prepareZooKeeper},
 	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", (*deployment).prepareCompose},
 	{"k8s", "Print Kubernetes manifests for the nodes and ZooKeeper", "baton.k8s.yaml", (*deployment).prepareKubernetes},
 	{"haproxy", "Print an HAProxy configuration that routes clients to the leader", "haproxy.cfg", (*deployment).loadAddresses},
 	{"alerts", "Print Prometheus alert rules and a scrape configuration", "baton.rules.yml", (*deployment).prepareAlerts},
-	{"grafana", "Print a Grafana dashboard", "dashboard.json", (*deployment).prepareGrafana},
+	{"grafana", "Print a Grafana dashboard", "dashboard.json", (*deployment).prepareStatic},
 }
 
 const deployLong = `Print files that install and monitor a cluster of this Baton version. Each file
@@ -175,26 +175,6 @@ func rejectConnectionFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// prepareSystemd reads the cluster directory, and warns if a node has a data directory other than that
-// of the unit.
-func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
-	if err := rejectConnectionFlags(cmd); err != nil {
-		return err
-	}
-	if err := d.readClusterDir(); err != nil {
-		return err
-	}
-	for _, n := range d.Nodes {
-		if dir := n.settings["data-dir"]; filepath.Clean(dir) != defaultDataDir {
-			fmt.Fprintf(cmd.ErrOrStderr(),
-				"warning: the unit stores the data in %s, although %s has data-dir: %s; mount the data disk at %[1]s\n",
-				defaultDataDir, n.ID, dir)
-			break
-		}
-	}
-	return nil
-}
-
 func (d *deployment) prepareZooKeeper(cmd *cobra.Command, target cli.Target) error {
 	if err := d.loadWithZooKeeper(cmd, target); err != nil {
 		return err
@@ -245,7 +225,8 @@ func (d *deployment) prepareAlerts(cmd *cobra.Command, target cli.Target) error 
 	return nil
 }
 
-func (d *deployment) prepareGrafana(cmd *cobra.Command, _ cli.Target) error {
+// prepareStatic prepares a file that is the same for every cluster.
+func (d *deployment) prepareStatic(cmd *cobra.Command, _ cli.Target) error {
 	return rejectConnectionFlags(cmd)
 }
 

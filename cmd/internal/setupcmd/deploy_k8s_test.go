@@ -177,5 +177,5 @@ func TestDeployFollowsOtherSettings(t *testing.T) {
 	enterTempDir(t)
 	mustRun(t, InitCommand(), "prod --zk zk:2281 --zk-tls --data-dir /data"+threeNodes)
 	require.Contains(t, mustRun(t, DeployCommand(), "zookeeper --cluster prod"), "\nsecureClientPort=2281\n")
-	require.Contains(t, mustRun(t, DeployCommand(), "systemd --cluster prod"), "although n1 has data-dir: /data")
+	require.NotContains(t, mustRun(t, DeployCommand(), "systemd --cluster prod"), "--data-dir", "the flag would override baton.yaml")
 }
