@@ -121,7 +121,7 @@ func resolvePath(path string) (string, error) {
 // declares for dir. That includes those with the option nofail, for which the boot does not wait.
 func awaitMountUnits(ctx context.Context, dir string) error {
 	requirement := `--property=RequiresMountsFor="` + dir + `"`
-	run := exec.CommandContext(ctx, "systemd-run", "--quiet", "--collect", "--service-type=oneshot", requirement, "true")
+	run := exec.CommandContext(ctx, "systemd-run", "--collect", "--service-type=oneshot", requirement, "true")
 	output, err := run.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("cannot mount the disk of the data directory %s: check the disk and /etc/fstab (systemd-run: %w: %s)",
