@@ -63,7 +63,7 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	t.Run("systemd", func(t *testing.T) {
 		text, _ := print(t, "systemd")
 		unit := filepath.Join(dir, "baton.service")
-		text = strings.ReplaceAll(text, "ExecStart=baton", "ExecStart="+os.Getenv(builtAs)) // the binary is not installed
+		text = strings.ReplaceAll(text, "baton node ", os.Getenv(builtAs)+" node ") // the binary is not installed
 		require.NoError(t, os.WriteFile(unit, []byte(text), 0o600))
 		check(t, "systemd-analyze", "verify", unit)
 	})
