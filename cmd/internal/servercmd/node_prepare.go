@@ -67,19 +67,22 @@ func prepareDataDir(ctx context.Context, dir, record, runtimeDir string) error {
 				dir, hidden)
 		}
 	}
-	if err := awaitMountUnits(ctx, dir); err != nil {
+	err = awaitMountUnits(ctx, dir)
+	if err != nil {
 		return err
 	}
 	mountInfo, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return err
 	}
-	if err := checkAndRecordMount(dir, record, parseMountPoints(string(mountInfo))); err != nil {
+	err = checkAndRecordMount(dir, record, parseMountPoints(string(mountInfo)))
+	if err != nil {
 		return err
 	}
 
 	syscall.Umask(0o022) // the service user must be able to enter new parent directories
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	err = os.MkdirAll(dir, 0o755)
+	if err != nil {
 		return err
 	}
 	runtimeInfo, err := os.Stat(runtimeDir)
@@ -87,7 +90,8 @@ func prepareDataDir(ctx context.Context, dir, record, runtimeDir string) error {
 		return err
 	}
 	owner := runtimeInfo.Sys().(*syscall.Stat_t)
-	if err := assignDataDir(dir, int(owner.Uid), int(owner.Gid)); err != nil {
+	err = assignDataDir(dir, int(owner.Uid), int(owner.Gid))
+	if err != nil {
 		return err
 	}
 	return os.Symlink(dir, filepath.Join(runtimeDir, "data"))
@@ -190,7 +194,8 @@ func assignDataDir(dir string, uid, gid int) error {
 			dir, names[0])
 	}
 
-	if err := os.Chmod(dir, 0o750); err != nil {
+	err = os.Chmod(dir, 0o750)
+	if err != nil {
 		return err
 	}
 	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
