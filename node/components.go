@@ -42,6 +42,7 @@ func openCredentials(cfg Config, ring *events.Ring) (*nodetls.Certificates, *use
 		Plain:     cfg.Plain,
 		HasUsers:  cfg.Users != "",
 		WebSocket: cfg.WebSocket,
+		Network:   cfg.Network,
 		Events:    ring,
 		Logger:    cfg.Logger,
 	})

@@ -24,6 +24,7 @@ import (
 	"baton/store/vfs"
 	"baton/store/wal"
 	"baton/zkclient"
+	"baton/zkclient/resolver"
 )
 
 // Default values of [Config] fields.
@@ -70,6 +71,8 @@ type Config struct {
 	// ZKVia holds the address to dial for an entry of ZK, such as that of a proxy. The status still
 	// names the entry.
 	ZKVia map[string]string
+	// Network carries all connections, except those to ZooKeeper over TLS. Nil means the operating system's.
+	Network resolver.Network
 	// WebSocket makes the STOMP port also accept STOMP over WebSocket. WebSocketOrigins lists the web
 	// pages that may connect; see stompws.ParseOrigins. Both should be equal on all nodes.
 	WebSocket        bool

@@ -187,7 +187,7 @@ func (c Config) webSocketOrigins() (*stompws.Origins, error) {
 
 // listenOn opens the port of a listener at startup.
 func (c Config) listenOn(id listener.ID) (net.Listener, error) {
-	ln, err := resolver.Listen(context.Background(), c.Listen[id])
+	ln, err := resolver.OrSystem(c.Network).Listen(context.Background(), c.Listen[id])
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; choose another address or stop the process that uses it",
 			c.Listen[id], id.ListenKey(), err)

@@ -43,7 +43,7 @@ func (l *leadership) openClientPorts() (ports []*connector.Listener, err error) 
 		if !id.Spec().Client || address == "" {
 			continue
 		}
-		ln, err := resolver.Listen(l.ctx, address)
+		ln, err := resolver.OrSystem(cfg.Network).Listen(l.ctx, address)
 		if err != nil && required {
 			closeClientPorts(ports)
 			return nil, err

@@ -233,6 +233,9 @@ func (cfg Config) connectZooKeeper() (*zkclient.Client, error) {
 	if err != nil {
 		return nil, configError{fmt.Errorf("--zk-tls: %w", err)}
 	}
+	if dial == nil && cfg.Network != nil {
+		dial = cfg.Network.Dial
+	}
 	servers := cfg.dialedZKServers()
 	return zkclient.Connect(zkclient.Config{
 		Servers:        servers,

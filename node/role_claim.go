@@ -116,6 +116,7 @@ func (n *Node) identifyProcess(ctx context.Context, d group.MemberData) (node st
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
 	holder := &adminapi.Client{Address: d.Admin, HTTP: n.certs.PeerHTTP()}
+	defer holder.HTTP.CloseIdleConnections()
 	id, err := holder.Identity(ctx)
 	if err != nil {
 		return id.Node, err

@@ -68,8 +68,9 @@ func (pc *proxyConn) connectTarget() (net.Conn, bool) {
 	if !pc.proxy.waitUnblocked(pc.ctx, toTarget, toDialler) {
 		return nil, false
 	}
-	d := net.Dialer{Timeout: dialTimeout}
-	server, err := d.DialContext(pc.ctx, "tcp", pc.proxy.cfg.Target)
+	ctx, cancel := context.WithTimeout(pc.ctx, dialTimeout)
+	defer cancel()
+	server, err := pc.proxy.cfg.Network.Dial(ctx, "tcp", pc.proxy.cfg.Target)
 	if err != nil {
 		return nil, false
 	}
@@ -104,9 +105,15 @@ func (pc *proxyConn) reset() {
 	}
 }
 
+// tcpConn is the part of [net.TCPConn] that a wrapped connection lacks.
+type tcpConn interface {
+	SetLinger(seconds int) error
+	CloseWrite() error
+}
+
 // resetConn closes c. A linger time of 0 makes TCP send a reset and discard unsent data.
 func resetConn(c net.Conn) {
-	if t, ok := c.(*net.TCPConn); ok {
+	if t, ok := c.(tcpConn); ok {
 		_ = t.SetLinger(0)
 	}
 	_ = c.Close()
@@ -195,7 +202,7 @@ func (pc *proxyConn) runWrite(s *stream) error {
 		}
 		endsStream := c.data == nil
 		if endsStream {
-			if t, ok := s.to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
+			if t, ok := s.to.(tcpConn); ok && errors.Is(c.err, io.EOF) {
 				return t.CloseWrite()
 			}
 			return c.err

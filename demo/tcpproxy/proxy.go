@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"baton/node/pkg/sleep"
+	"baton/zkclient/resolver"
 )
 
 // PartitionMode selects how a network partition affects the connections of a [Proxy].
@@ -54,10 +55,11 @@ func (m PartitionMode) blocks(d direction) bool {
 
 // Config configures a [Proxy].
 type Config struct {
-	Name   string // display name, such as "n2->n1"
-	Listen string // listen address; default 127.0.0.1:0
-	Target string // address to which connections are forwarded; required
-	Logger *slog.Logger
+	Name    string           // display name, such as "n2->n1"
+	Listen  string           // listen address; default 127.0.0.1:0
+	Target  string           // address to which connections are forwarded; required
+	Network resolver.Network // nil means the operating system's
+	Logger  *slog.Logger
 
 	ConnectionsMax int // connections above this limit are reset; default 256
 
@@ -106,7 +108,8 @@ func New(cfg Config) (*Proxy, error) {
 	cfg.Listen = cmp.Or(cfg.Listen, "127.0.0.1:0")
 	cfg.ConnectionsMax = cmp.Or(cfg.ConnectionsMax, 256)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	ln, err := net.Listen("tcp", cfg.Listen)
+	cfg.Network = resolver.OrSystem(cfg.Network)
+	ln, err := cfg.Network.Listen(context.Background(), cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("open proxy %s: %w", cfg.Name, err)
 	}

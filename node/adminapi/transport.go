@@ -37,6 +37,7 @@ type HTTPConfig struct {
 	// Endpoints lists the addresses, as host:port, that the user named with --endpoints. It must not
 	// contain discovered addresses, such as those from ZooKeeper, a cache or a node's status.
 	Endpoints []string
+	Network   resolver.Network // nil means the operating system's
 }
 
 // NewHTTPClient returns an HTTP client for the admin ports of nodes.
@@ -47,10 +48,11 @@ type HTTPConfig struct {
 //
 // The client ignores proxy settings and does not follow redirects.
 func NewHTTPClient(cfg HTTPConfig) *http.Client {
-	dial := host.PinLocalhost(resolver.Dial)
+	network := resolver.OrSystem(cfg.Network)
+	dial := host.PinLocalhost(network.Dial)
 	if cfg.TLS != nil {
 		config := markUntrusted(cfg.TLS)
-		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 			return resolver.DialTLS(ctx, network, address, config)
 		}
 	}

@@ -7,12 +7,16 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"baton/zkclient/resolver"
 )
 
 // Config configures a [Server]. The zero value runs an in-memory server on 127.0.0.1:2181.
 type Config struct {
 	// Listen is the TCP address. Port 0 selects a free port. The default is "127.0.0.1:2181".
 	Listen string
+	// Network opens the listener. Nil means the operating system's.
+	Network resolver.Network
 	// DataDir is the directory that stores the tree and the sessions across restarts. It is created
 	// if needed, and only one server can use it at a time. If it is empty, the server keeps its
 	// state in memory.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"baton/zkclient/resolver"
 )
 
 // Errors returned by a [Server].
@@ -45,7 +47,7 @@ func Start(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	listener, err := net.Listen("tcp", cfg.Listen)
+	listener, err := resolver.OrSystem(cfg.Network).Listen(context.Background(), cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%w: %s; stop the process that listens on it or choose another address", ErrAddressInUse, cfg.Listen)
 	}

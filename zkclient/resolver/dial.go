@@ -17,6 +17,27 @@ import (
 // the minimum that RFC 8305 recommends, because most callers have a timeout of 1 s or less.
 const attemptDelay = 100 * time.Millisecond
 
+// A Network opens connections and listeners. Tests use it to replace the network of the operating system.
+type Network interface {
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
+	Listen(ctx context.Context, address string) (net.Listener, error)
+}
+
+// OrSystem returns n. If n is nil, it returns the network of the functions [Dial] and [Listen].
+func OrSystem(n Network) Network { return cmp.Or[Network](n, systemNetwork{}) }
+
+type systemNetwork struct{}
+
+// Dial implements [Network].
+func (systemNetwork) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return Dial(ctx, network, address)
+}
+
+// Listen implements [Network].
+func (systemNetwork) Listen(ctx context.Context, address string) (net.Listener, error) {
+	return Listen(ctx, address)
+}
+
 // Dial is like [net.Dialer.DialContext] for TCP and UDP, but uses the cache. It tries all addresses
 // of a name in overlapping attempts, and returns the first connection or the first error.
 //
@@ -28,10 +49,10 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	})
 }
 
-// DialTLS is like [Dial], but also completes a TLS handshake. The default for config.ServerName is
-// the host in address.
-func DialTLS(ctx context.Context, network, address string, config *tls.Config) (net.Conn, error) {
-	raw, err := Dial(ctx, network, address)
+// DialTLS opens a TCP connection on n, and completes a TLS handshake. The default for config.ServerName
+// is the host in address.
+func DialTLS(ctx context.Context, n Network, address string, config *tls.Config) (net.Conn, error) {
+	raw, err := n.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

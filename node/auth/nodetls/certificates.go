@@ -39,12 +39,13 @@ import (
 
 // Config configures [Certificates].
 type Config struct {
-	Node      string   // node ID, which the certificate must name
-	Dir       string   // directory with the certificates; empty disables TLS
-	ZKDir     string   // directory with the certificates for ZooKeeper; may be empty
-	Plain     []string // names of the listeners that also accept plaintext
-	HasUsers  bool     // clients can log in with a password
-	WebSocket bool     // WebSocket is enabled
+	Node      string           // node ID, which the certificate must name
+	Dir       string           // directory with the certificates; empty disables TLS
+	ZKDir     string           // directory with the certificates for ZooKeeper; may be empty
+	Plain     []string         // names of the listeners that also accept plaintext
+	HasUsers  bool             // clients can log in with a password
+	WebSocket bool             // WebSocket is enabled
+	Network   resolver.Network // reaches the other nodes; nil means the operating system's
 	Events    *events.Ring
 	Logger    *slog.Logger
 }
@@ -230,10 +231,11 @@ func VerifyPeer(nc net.Conn, node string) error {
 func (c *Certificates) DialPeer(
 	node string, secure bool, check func(net.Conn, revocation.Certificate) error,
 ) func(context.Context, string) (net.Conn, error) {
+	network := resolver.OrSystem(c.cfg.Network)
 	usesPlaintext := c.keys == nil || (!secure && c.cfg.allowsPlaintext(listener.Repl))
 	switch {
 	case usesPlaintext:
-		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
+		return func(ctx context.Context, address string) (net.Conn, error) { return network.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
 			return nil, fmt.Errorf(
@@ -244,7 +246,7 @@ func (c *Certificates) DialPeer(
 	}
 	config := c.keys.NodeClientConfig(node)
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := resolver.DialTLS(ctx, "tcp", address, config)
+		conn, err := resolver.DialTLS(ctx, network, address, config)
 		if err != nil {
 			return nil, err
 		}
@@ -257,15 +259,15 @@ func (c *Certificates) DialPeer(
 	}
 }
 
-// PeerHTTP returns the HTTP client for the admin ports of other nodes, or nil if TLS is disabled.
+// PeerHTTP returns a new HTTP client for the admin ports of other nodes. The caller owns its idle connections.
 // With --plain admin, the client also reaches nodes that have no certificates yet.
 func (c *Certificates) PeerHTTP() *http.Client {
+	plainClient := adminapi.NewHTTPClient(adminapi.HTTPConfig{Network: c.cfg.Network})
 	if c.keys == nil {
-		return nil
+		return plainClient
 	}
-	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
+	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig(""), Network: c.cfg.Network})
 	if c.cfg.allowsPlaintext(listener.Admin) {
-		plainClient := adminapi.NewHTTPClient(adminapi.HTTPConfig{})
 		client.Transport = plaintextFallback{secure: client.Transport, plain: plainClient.Transport}
 	}
 	return client

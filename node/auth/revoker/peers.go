@@ -37,11 +37,10 @@ func (v *Revoker) rememberPeers(snap group.Snapshot, members []string) {
 // local copy lacks the revocations that were made while the node was down. The entries are never
 // saved or published, because a peer may have been removed from the cluster in the meantime.
 func (v *Revoker) pollPeers(ctx context.Context) {
-	client := v.cfg.PeerHTTP
-	if client == nil {
+	if v.cfg.Keys == nil {
 		return
 	}
-	defer client.CloseIdleConnections()
+	defer v.cfg.PeerHTTP.CloseIdleConnections()
 	lists := map[string][]revocation.Entry{}
 	for {
 		select {

@@ -66,7 +66,7 @@ type Config struct {
 	Node     string
 	Keys     *certs.Keys         // nil if TLS is disabled; the Revoker then has no effect
 	Users    *auth.Authenticator // nil without a users file
-	PeerHTTP *http.Client        // reaches the admin ports of other nodes; nil if TLS is disabled
+	PeerHTTP *http.Client        // reaches the admin ports of other nodes; required with Keys
 	Started  time.Time           // start of the node
 
 	FS        vfs.FS

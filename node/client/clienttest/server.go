@@ -209,7 +209,7 @@ func (s *Server) runAccept() {
 func (c *conn) close() {
 	c.once.Do(func() {
 		close(c.closed)
-		if t, ok := c.net.(*net.TCPConn); ok {
+		if t, ok := c.net.(interface{ SetLinger(int) error }); ok {
 			t.SetLinger(0) // Close then resets the connection
 		}
 		c.net.Close()

@@ -36,7 +36,8 @@ var errUntrusted = errors.New("TLS handshake failed")
 // Config configures a connection. Address is required.
 type Config struct {
 	Address         string
-	TLS             *tls.Config // nil disables TLS
+	TLS             *tls.Config      // nil disables TLS
+	Network         resolver.Network // nil means the operating system's
 	Login, Passcode string
 	// LoginHint tells the user how to set Login. It is appended to the error if the broker refuses a
 	// connection without a login.
@@ -70,7 +71,7 @@ type Client struct {
 // Dial connects, logs in and opens session number 1. The caller must close the client. Dial returns
 // [ErrRefused], [openwire.ErrVersion], a network error or the context's error.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
-	nc, err := resolver.Dial(ctx, "tcp", cfg.Address)
+	nc, err := resolver.OrSystem(cfg.Network).Dial(ctx, "tcp", cfg.Address)
 	if err != nil {
 		return nil, err
 	}

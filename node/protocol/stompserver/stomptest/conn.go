@@ -1,6 +1,7 @@
 package stomptest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"baton/node/protocol/stomp"
+	"baton/zkclient/resolver"
 )
 
 // Timeout bounds each read and write of a [Conn]. It is long because the machine may be busy.
@@ -31,11 +33,16 @@ func NewConn(nc net.Conn) *Conn { return &Conn{Socket: nc, Decoder: stomp.NewDec
 // Dial returns a STOMP 1.2 connection to the first address that accepts it. The headers are added
 // to the CONNECT frame. The caller closes the connection.
 func Dial(addresses []string, headers ...string) (*Conn, error) {
+	return DialOn(resolver.OrSystem(nil), addresses, headers...)
+}
+
+// DialOn is like [Dial], but uses the given network.
+func DialOn(network resolver.Network, addresses []string, headers ...string) (*Conn, error) {
 	headers = append([]string{"accept-version:1.2", "host:test"}, headers...)
 	err := errors.New("no addresses")
 	for _, address := range addresses {
 		var c *Conn
-		c, err = dialAddress(address, headers)
+		c, err = dialAddress(network, address, headers)
 		if err == nil {
 			return c, nil
 		}
@@ -44,8 +51,10 @@ func Dial(addresses []string, headers ...string) (*Conn, error) {
 }
 
 // dialAddress connects to one address, sends CONNECT with the given headers, and waits for CONNECTED.
-func dialAddress(address string, headers []string) (*Conn, error) {
-	nc, err := net.DialTimeout("tcp", address, 10*time.Second)
+func dialAddress(network resolver.Network, address string, headers []string) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	nc, err := network.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
