@@ -21,7 +21,7 @@ var (
 	loopStart    = regexp.MustCompile(`(?m)(?:^\s*|[;&'"(] *)(until|while) `)
 	countedLoop  = regexp.MustCompile(`tries=0\n *until (?:.*\n){1,2} *\[ \$\(\(tries \+= 1\)\) -lt \d+ \] \|\| exit\n`)
 	timedLoop    = regexp.MustCompile(`timeout \d+ sh -c "\s*until `)
-	waitCommand  = regexp.MustCompile(`kubectl .*\b(rollout status|wait|delete) |up .*--wait|baton member (add|replace|remove)`)
+	waitCommand  = regexp.MustCompile(`kubectl .*\b(rollout status|wait|delete) |(up|status) .*--wait|baton member (add|replace|remove)`)
 	limitOfAWait = regexp.MustCompile(`--timeout|--wait-timeout|--wait=false`)
 )
 

@@ -131,8 +131,8 @@ func errorCode(err error, exitCode int) string {
 	return adminapi.CodeFailed
 }
 
-// hasExitCode reports whether err wraps an [ExitError] with the given code.
-func hasExitCode(err error, code int) bool {
+// HasExitCode reports whether err wraps an [ExitError] with the given code.
+func HasExitCode(err error, code int) bool {
 	e, ok := errors.AsType[ExitError](err)
 	return ok && e.Code == code
 }

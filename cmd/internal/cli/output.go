@@ -70,7 +70,7 @@ func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == formatJ
 // calls the text function otherwise. It escapes the text with [escape.Lines].
 func Print(cmd *cobra.Command, v any, writeText func(io.Writer) error) error {
 	if WantsJSON(cmd) {
-		if watchInterval(cmd) != 0 {
+		if WatchInterval(cmd) != 0 {
 			return PrintJSONLine(cmd, v) // --watch prints one value per line
 		}
 		return printIndentedJSON(cmd, v)

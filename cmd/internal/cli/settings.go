@@ -44,7 +44,7 @@ func explainContextCredentials(fs *pflag.FlagSet, contextName string, err error)
 	if !implicitContext || !ownEndpoints {
 		return err
 	}
-	if hasExitCode(err, ExitUnreachable) || errors.Is(err, adminapi.ErrDenied) {
+	if HasExitCode(err, ExitUnreachable) || errors.Is(err, adminapi.ErrDenied) {
 		return fmt.Errorf("%w (the credentials came from the context %q; --cluster none omits them)", err, contextName)
 	}
 	return err

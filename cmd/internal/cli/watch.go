@@ -19,7 +19,7 @@ func AddWatchFlag(c *cobra.Command) {
 	c.Flags().Lookup("watch").NoOptDefVal = "1s"
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		interval := watchInterval(cmd)
+		interval := WatchInterval(cmd)
 		if interval == 0 {
 			return run(cmd, args)
 		}
@@ -28,7 +28,8 @@ func AddWatchFlag(c *cobra.Command) {
 	}
 }
 
-func watchInterval(cmd *cobra.Command) time.Duration {
+// WatchInterval returns the value of --watch, or 0 if the command does not refresh.
+func WatchInterval(cmd *cobra.Command) time.Duration {
 	interval, _ := cmd.Flags().GetDuration("watch") // the interval is 0 if the command lacks --watch
 	return interval
 }
@@ -79,7 +80,7 @@ func drawFrame(cmd *cobra.Command, run func() error) error {
 
 	err := run()
 	interrupted := withoutTimeout(cmd).Err() != nil
-	if interrupted || hasExitCode(err, ExitUsage) {
+	if interrupted || HasExitCode(err, ExitUsage) {
 		return err
 	}
 	if err != nil && err.Error() != "" {

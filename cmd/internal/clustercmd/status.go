@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"baton/node/adminapi/problem"
 	"baton/node/listener"
 	"baton/node/pkg/escape"
+	"baton/node/pkg/sleep"
 	"baton/node/pkg/textfmt"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
@@ -62,6 +64,7 @@ type nodeStatus struct {
 // StatusCommand returns the command "status".
 func StatusCommand() *cobra.Command {
 	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	var wait bool
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of a cluster",
@@ -76,15 +79,27 @@ cannot be reached or reject the credentials. Refused clients degrade the cluster
 but most problems of queues and topics do not.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
-reports the cluster as degraded.`,
+reports the cluster as degraded.
+
+--wait waits until the cluster is healthy, even if ZooKeeper or the nodes have not
+started yet. If --timeout expires first, the command prints the last status, and
+exits with the code of that status.`,
 		Example: "  baton status\n" +
 			"  baton status --watch\n" +
+			"  baton status --wait --timeout 5m\n" +
 			"  baton status --config /etc/baton/baton.yaml\n" +
 			"  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runStatus(cmd, &operator)
+			if !wait {
+				return printStatus(cmd, readStatus(cmd.Context(), &operator))
+			}
+			if cli.WatchInterval(cmd) != 0 {
+				return cli.UsageError("--wait and --watch cannot be used together")
+			}
+			return printStatus(cmd, awaitHealthyStatus(cmd, &operator))
 		},
 	}
+	c.Flags().BoolVar(&wait, "wait", false, "wait until the cluster is healthy, for at most --timeout")
 	cli.AddWatchFlag(c)
 	operator.AddFlags(c)
 	run := c.RunE // includes the loading of this host's certificates
@@ -92,31 +107,95 @@ reports the cluster as degraded.`,
 	return c
 }
 
-// runStatus prints the status of the cluster. Its error carries the exit code for the cluster's health.
-func runStatus(cmd *cobra.Command, operator *cli.OperatorFlags) error {
-	cluster, err := operator.Discover(cmd.Context())
+// statusResult is the result of one query of a cluster's status.
+type statusResult struct {
+	status *clusterStatus // nil if the cluster could not be queried
+	err    error          // if status is not nil, its problem list includes this error
+}
+
+// summary returns the health, and a line that describes it.
+func (r statusResult) summary() (health, line string) {
+	if r.status == nil {
+		return "unknown", r.err.Error()
+	}
+	return r.status.Health, r.status.headline()
+}
+
+// readStatus queries the nodes and ZooKeeper once.
+func readStatus(ctx context.Context, operator *cli.OperatorFlags) statusResult {
+	cluster, err := operator.Discover(ctx)
 	if slices.ContainsFunc(cluster.Nodes, hasExpiredCertificate) {
 		err = nil // the problem list has the cause and the remedy
 	}
 	isListedAsProblem := errors.Is(err, adminapi.ErrDenied) || errors.Is(err, adminapi.ErrIncompatible)
 	if err != nil && !isListedAsProblem {
-		return errors.Join(err, printUnknownStatus(cmd, err))
+		return statusResult{err: err}
 	}
 
-	cluster.RefreshAfterTimeout(cmd.Context(), operator.Target)
+	cluster.RefreshAfterTimeout(ctx, operator.Target)
 	status := assessCluster(cluster)
 	status.Incompatible = cluster.Snapshot.Incompatible
-	addConnectionFlags(cmd, status.Problems)
 	if !cluster.WithoutZooKeeper && cluster.ZooKeeperErr == nil {
-		timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers())
+		timing, ok := fourletter.QueryTiming(ctx, operator.PlaintextServers())
 		if ok {
 			status.Advice = timing.Advice()
 		}
 	}
-	if err := cli.Print(cmd, status, status.print); err != nil {
+	return statusResult{status: &status, err: err}
+}
+
+// statusWaitInterval is the pause between the queries of --wait.
+const statusWaitInterval = 500 * time.Millisecond
+
+// awaitHealthyStatus queries the status until the cluster is healthy, a usage error occurs or the command's
+// context ends. It returns the last complete result, and reports each change of the health on standard error.
+func awaitHealthyStatus(cmd *cobra.Command, operator *cli.OperatorFlags) statusResult {
+	ctx := cmd.Context()
+	err := operator.Authenticate()
+	if err != nil {
+		return statusResult{err: err}
+	}
+
+	// A query shortens its time limits before a deadline, and would then report running nodes as unreachable.
+	// The later queries therefore use a context that ends with ctx, but has no deadline.
+	queryCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	context.AfterFunc(ctx, cancel)
+
+	result := readStatus(ctx, operator)
+	reportedHealth := ""
+	for {
+		health, line := result.summary()
+		if health == "healthy" || cli.HasExitCode(result.err, cli.ExitUsage) {
+			return result
+		}
+		if health != reportedHealth {
+			reportedHealth = health
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting for a healthy cluster:", escape.Text(line))
+		}
+		if !sleep.For(ctx, statusWaitInterval) {
+			return result
+		}
+		next := readStatus(queryCtx, operator)
+		if ctx.Err() != nil {
+			return result
+		}
+		result = next
+	}
+}
+
+// printStatus prints the result of a query. Its error carries the exit code for the cluster's health.
+func printStatus(cmd *cobra.Command, result statusResult) error {
+	status := result.status
+	if status == nil {
+		return errors.Join(result.err, printUnknownStatus(cmd, result.err))
+	}
+	addConnectionFlags(cmd, status.Problems)
+	err := cli.Print(cmd, status, status.print)
+	if err != nil {
 		return err
 	}
-	return healthExitError(status.Health, err)
+	return healthExitError(status.Health, result.err)
 }
 
 // healthExitError returns the error that carries the exit code for a health value, or nil for "healthy".

@@ -36,22 +36,27 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 		case "/v1/election":
 			body = adminapi.ElectionState{Node: "n1", Cluster: &group.ClusterData{ClusterID: clusterID}}
 		case "/v1/status":
-			body = adminapi.Status{
-				Node:      "n1",
-				ClusterID: clusterID,
-				Role:      adminapi.RoleLeader,
-				State:     adminapi.StateServing,
-				Leader:    "n1",
-				Quorum:    adminapi.Quorum{Replicas: 1, Size: 1, InSync: 1, OK: true},
-				ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
-				Storage:   adminapi.Storage{Surveyed: true},
-			}
+			body = leaderStatus(clusterID)
 		}
 		require.NoError(t, json.NewEncoder(w).Encode(body))
 	}))
 	t.Cleanup(s.Close)
 	l.address = s.Listener.Addr().String()
 	return l
+}
+
+// leaderStatus returns the status of a [fakeLeader].
+func leaderStatus(clusterID string) adminapi.Status {
+	return adminapi.Status{
+		Node:      "n1",
+		ClusterID: clusterID,
+		Role:      adminapi.RoleLeader,
+		State:     adminapi.StateServing,
+		Leader:    "n1",
+		Quorum:    adminapi.Quorum{Replicas: 1, Size: 1, InSync: 1, OK: true},
+		ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
+		Storage:   adminapi.Storage{Surveyed: true},
+	}
 }
 
 func cacheAddress(zk, clusterID, address string) {

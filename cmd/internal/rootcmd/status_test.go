@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -95,4 +97,34 @@ func TestStatusOfAMinorityIsUnknownUntilTheOthersAreQueried(t *testing.T) {
 			expect(t, "status --cluster a", cli.ExitNoLeader, "no quorum")
 		})
 	}
+}
+
+func TestStatusWaitEndsWithTheLastStatus(t *testing.T) {
+	isolate(t)
+	noQuorum := "--endpoints " + startElectingNode(t, true) + ",127.0.0.1:1,127.0.0.1:2"
+	code, output := run(t, "status --wait --timeout 1200ms "+noQuorum)
+	require.Equal(t, cli.ExitNoLeader, code, output)
+	require.Equal(t, 1, strings.Count(output, "waiting for a healthy cluster"), output)
+	require.Equal(t, 1, strings.Count(output, "NODE"), output)
+
+	expect(t, "status --wait --timeout 700ms --zk 127.0.0.1:1", cli.ExitUnreachable, "timed out after 700ms: ZooKeeper is unreachable")
+	expect(t, "status --wait --timeout 0 --zk 127.0.0.1:1 --zk-password-file absent", cli.ExitUsage, "absent")
+	expect(t, "status --wait --watch --zk 127.0.0.1:1", cli.ExitUsage, "cannot be used together")
+}
+
+func TestStatusWaitsForANodeThatStarts(t *testing.T) {
+	isolate(t)
+	var queries atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/status" || queries.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		status := leaderStatus("ours")
+		status.ZooKeeper.Connected = queries.Load() > 2
+		_ = json.NewEncoder(w).Encode(status) // the command may have canceled the request
+	}))
+	defer node.Close()
+	expect(t, "status --wait --timeout 10s --endpoints "+node.Listener.Addr().String(), cli.ExitOK,
+		"waiting for a healthy cluster: no node", "waiting for a healthy cluster: degraded", "\nhealthy")
 }
