@@ -3,13 +3,13 @@
 package main
 
 import (
-	_ "baton/tui/earlyterm" // must be initialized before bubbletea
-
 	"os"
 
 	"baton/cmd/internal/rootcmd"
+	"baton/tui/earlyterm"
 )
 
 func main() {
+	earlyterm.Restore()
 	os.Exit(rootcmd.Run(os.Args[1:]))
 }

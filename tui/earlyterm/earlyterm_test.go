@@ -2,6 +2,7 @@ package earlyterm_test
 
 import (
 	"fmt"
+	"go/build"
 	"io"
 	"os"
 	"os/exec"
@@ -11,13 +12,14 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
-	_ "baton/tui/earlyterm"
+	"baton/tui/earlyterm"
 )
 
 // TestMain doubles as the program under test, which links Bubble Tea and prints one line.
 func TestMain(m *testing.M) {
+	earlyterm.Restore()
 	if os.Getenv("EARLYTERM_HELP") != "" {
-		fmt.Println("usage: baton")
+		fmt.Println("TERM is", os.Getenv("TERM"))
 		os.Exit(0)
 	}
 	os.Exit(m.Run())
@@ -33,5 +35,12 @@ func TestNoQueryOnUnresponsiveTerminal(t *testing.T) {
 	defer tty.Close()
 	out, _ := io.ReadAll(tty) // the read ends with EIO when the program exits
 	require.NoError(t, cmd.Wait())
-	require.Equal(t, "usage: baton\r\n", string(out), "no query before the first word, whose answer would be waited for")
+	require.Equal(t, "TERM is xterm-256color\r\n", string(out), "no query before the first word, whose answer would be waited for")
+}
+
+// With another import, the order of initialization would depend on the name of the repository's owner.
+func TestPackageImportsOnlyOS(t *testing.T) {
+	pkg, err := build.ImportDir(".", 0)
+	require.NoError(t, err)
+	require.Equal(t, []string{"os"}, pkg.Imports)
 }
