@@ -42,7 +42,7 @@ var ExitCodes = []struct {
 		"Usage error: the command, a flag, an argument or the configuration is invalid, an input file is missing, " +
 			"or the command needs --yes or a terminal.",
 	},
-	{ExitInterrupted, "The command was interrupted before it finished."},
+	{ExitInterrupted, "SIGINT, SIGTERM or SIGHUP stopped the command before its end."},
 }
 
 // ExitError is an error with an exit code. If its text is empty, the program prints nothing.

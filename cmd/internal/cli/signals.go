@@ -2,9 +2,12 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/spf13/cobra"
 )
 
 // SignalContext returns a context that ends on SIGINT or SIGTERM. If `endOnHangup` is true, it also
@@ -15,6 +18,29 @@ func SignalContext(endOnHangup bool) (context.Context, context.CancelFunc) {
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(context.Background(), signals...)
+}
+
+// Endless marks a command that runs until a signal stops it. A command sets the annotation while it
+// runs if that depends on its flags, as with --watch.
+const Endless = "baton-endless"
+
+// CheckInterrupted returns the final error of a command whose work has returned err, which may be nil.
+// After a signal, the result has the code [ExitInterrupted], unless the command is [Endless] or err has the
+// exit code of a signal already. Otherwise the result is err.
+func CheckInterrupted(cmd *cobra.Command, err error) error {
+	_, endless := cmd.Annotations[Endless]
+	if endless || cmd.Root().Context().Err() == nil {
+		return err
+	}
+	const signalCodeBase = 128 // a shell reports a signal as this number plus the signal's number
+	exitErr, _ := errors.AsType[ExitError](err)
+	if exitErr.Code > signalCodeBase {
+		return err
+	}
+	if err == nil || err.Error() == "" {
+		err = errors.New("interrupted by a signal; the work may be incomplete")
+	}
+	return Exit(ExitInterrupted, err)
 }
 
 // OnHangup calls f for each SIGHUP until ctx ends.

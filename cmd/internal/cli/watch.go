@@ -37,6 +37,7 @@ func WatchInterval(cmd *cobra.Command) time.Duration {
 // Repeat calls step at each interval until it fails or the user interrupts the command. An
 // interruption is not an error. Each call has the full --timeout.
 func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error {
+	Annotate(cmd, Endless)
 	ctx := withoutTimeout(cmd)
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

@@ -63,8 +63,9 @@ type workshopFlags struct {
 func WorkshopCommand() *cobra.Command {
 	f := workshopFlags{}
 	c := &cobra.Command{
-		Use:   "workshop",
-		Short: "Give each SSH participant a cluster and a console",
+		Use:         "workshop",
+		Annotations: map[string]string{cli.Endless: ""},
+		Short:       "Give each SSH participant a cluster and a console",
 		Long: `Listen for SSH connections. Each participant gets a three-node cluster on this
 machine, with a workload and a console that can inject faults and run lessons.
 One SSH key holds one seat; without --serve-keys, one name does. A participant

@@ -33,15 +33,14 @@ would receive, so the message stays at the source and the command fails. Another
 confirms and discards such a message. No broker stores messages for a non-durable subscriber.
 The command also fails if a route returns a forwarded message to a Baton source.
 
-The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. In the last two
-cases, it reports any messages that remain in the queue and exits with 1 if there are any.`
+` + transferEndHelp
 
 func forwardCommand() *cobra.Command {
 	from := clientFlags{shovel: true}
 	to := clientFlags{shovel: true}
 	var uris []string
 	var toQueue string
-	opts := shovel.Options{CheckOnCancel: true}
+	var opts shovel.Options
 	c := &cobra.Command{
 		Use:   "forward QUEUE",
 		Short: "Move messages to other brokers over STOMP",
@@ -50,6 +49,7 @@ func forwardCommand() *cobra.Command {
 			"  baton queue forward DLQ --to-queue orders --idle 1s --to 'failover:(stomp://a:61613,stomp://b:61613)'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			cli.IgnoreSIGPIPE()
+			markIfEndless(cmd, &opts)
 			sourceName, targetName, err := parseForwardNames(args[0], toQueue)
 			if err != nil {
 				return err

@@ -57,6 +57,7 @@ func migrateCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cli.IgnoreSIGPIPE()
 			from.Timeout = timeout
+			markIfEndless(cmd, &opts)
 			from.Warn = newWarningPrinter(cmd)
 			to.Timeout = timeout
 			to.Warn = newWarningPrinter(cmd)

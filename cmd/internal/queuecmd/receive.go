@@ -36,14 +36,13 @@ cannot represent, and leaves that message in the queue.
 
 ` + topicSourceHelp + `
 
-The command ends after --count messages, when no message arrives for --idle, or
-with ctrl+c. If it ends because of --idle and the queue still holds messages, it
-reports them and exits with 1.`,
+` + transferEndHelp,
 		Example: "  baton receive orders --count 10\n" +
 			"  baton receive orders --idle 1s -o json | jq .body\n" +
 			"  baton receive orders --idle 1s -o json >> orders.jsonl",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cli.IgnoreSIGPIPE() // keep running when the pipe closes, to acknowledge the messages already printed
+			markIfEndless(cmd, &opts)
 			from, err := parseDestination("QUEUE", args[0], forReceive)
 			if err != nil {
 				return err

@@ -463,6 +463,7 @@ func (f *clientFlags) explainStall(ctx context.Context) string {
 // error, and JSON to standard output. The JSON has both the count and the error, because a transfer
 // can partly succeed.
 func printSummary(cmd *cobra.Command, result map[string]any, err error, line string) error {
+	err = cli.CheckInterrupted(cmd, err)
 	if !cli.WantsJSON(cmd) {
 		fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(line))
 		return err

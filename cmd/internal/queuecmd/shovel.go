@@ -21,10 +21,24 @@ is connected, so a failure can lose them. Baton disconnects the command if its b
 memory. After a disconnection, the command prints a warning and continues, but its exit code is 1. Another broker
 can drop messages without notice.`
 
+// transferEndHelp is the last paragraph in the help of "receive" and "queue forward".
+const transferEndHelp = `The command ends after --count messages, or when no message arrives for --idle. If a signal such as ctrl+c stops
+it earlier, it exits with 130. Without these flags, it runs until a signal stops it. After that signal or after
+--idle, it reports any messages that remain in the queue, and exits with 1 if there are any.`
+
 // addLimitFlags adds --count and --idle, which stop the commands "receive" and "queue forward".
 func addLimitFlags(c *cobra.Command, opts *shovel.Options) {
 	c.Flags().IntVar(&opts.Count, "count", 0, "stop after this many messages; 0 means no limit")
 	c.Flags().DurationVar(&opts.Idle, "idle", 0, "stop when no message arrives for this long; 0 means never")
+}
+
+// markIfEndless marks a transfer without --count and --idle as [cli.Endless]. After a signal, such a transfer
+// checks the source, so that the command fails if messages remain.
+func markIfEndless(cmd *cobra.Command, opts *shovel.Options) {
+	if opts.Count == 0 && opts.Idle == 0 {
+		cli.Annotate(cmd, cli.Endless)
+		opts.CheckOnCancel = true
+	}
 }
 
 // runShovel transfers messages from a source to a target. It shows progress if standard error is a

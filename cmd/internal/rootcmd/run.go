@@ -48,6 +48,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 		return nil
 	}
 	cmd, err := root.ExecuteContextC(ctx)
+	err = cli.CheckInterrupted(cmd, err)
 	if err == nil {
 		return cli.ExitOK
 	}

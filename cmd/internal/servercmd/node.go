@@ -95,9 +95,10 @@ type nodeSettings struct {
 func RunCommand() *cobra.Command {
 	s := nodeSettings{cfg: node.Config{Log: &events.Lines{}}}
 	c := &cobra.Command{
-		Use:   "run",
-		Short: "Run a broker node",
-		Long:  nodeLong,
+		Use:         "run",
+		Annotations: map[string]string{cli.Endless: ""},
+		Short:       "Run a broker node",
+		Long:        nodeLong,
 		Example: "  baton node run --config /etc/baton/baton.yaml\n" +
 			"  baton node run --id n1 --data-dir data/n1 --zk 127.0.0.1:2181 --replicas 1",
 		RunE: func(cmd *cobra.Command, _ []string) error {

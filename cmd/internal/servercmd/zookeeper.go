@@ -27,8 +27,9 @@ func ZooKeeperCommand() *cobra.Command {
 	var tick time.Duration
 	var log logFlags
 	c := &cobra.Command{
-		Use:   "zookeeper",
-		Short: "Run a ZooKeeper server for development",
+		Use:         "zookeeper",
+		Annotations: map[string]string{cli.Endless: ""},
+		Short:       "Run a ZooKeeper server for development",
 		Long: `Run the embedded ZooKeeper-compatible server. It is a single point of failure for
 elections, so use it only for development and demos. In production, run three
 ZooKeeper servers.
