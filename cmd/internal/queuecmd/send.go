@@ -22,6 +22,7 @@ import (
 	"baton/node/broker"
 	"baton/node/client"
 	"baton/node/pkg/escape"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 )
 
@@ -331,6 +332,7 @@ func SendCommand() *cobra.Command {
 			}
 			defer conn.Close()
 			s := sender{
+				conn:    conn,
 				stream:  conn.NewStream(window),
 				to:      to,
 				headers: headersFromFlags(headers, contentType, nonPersistent),
@@ -340,14 +342,12 @@ func SendCommand() *cobra.Command {
 				addDefaultPersistence(s.headers)
 			}
 			switch input.flag {
-			case "body":
-				err = s.sendCopies(cmd.Context(), []byte(input.body), input.count)
-			case "file":
-				err = s.sendFile(cmd.Context(), source, input.count)
+			case "body", "file":
+				err = s.sendAll(cmd.Context(), source, input.count)
 			case "load":
-				err = s.load(cmd.Context(), conn, source)
+				err = s.load(cmd.Context(), source)
 			default:
-				err = s.sendStdin(cmd)
+				err = s.sendStdin(cmd, source)
 			}
 			return f.reportSend(cmd, &s, err)
 		},
@@ -407,6 +407,7 @@ func newRetryReporter(w io.Writer) func(error) {
 
 // sender sends the messages of "send" to one destination.
 type sender struct {
+	conn    *client.Client
 	stream  *client.Stream
 	to      string
 	headers map[string]string
@@ -415,9 +416,30 @@ type sender struct {
 
 var errUnconfirmed = errors.New("no confirmation within --timeout")
 
-// withinTimeout calls f with a context that expires after --timeout.
+// receiptGrace is how long an interrupted send waits for the confirmations of the messages in flight.
+const receiptGrace = 5 * time.Second
+
+// withGrace returns a context that ends receiptGrace after ctx, so that an interrupted command knows which
+// messages were stored. It ends together with ctx if no broker has accepted a connection.
+func (s *sender) withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	graceCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		if s.conn.Connections() > 0 {
+			sleep.For(graceCtx, receiptGrace)
+		}
+		cancel()
+	})
+	return graceCtx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// withinTimeout calls f with a context that expires after --timeout; see also [sender.withGrace].
 // An error after the expiry is wrapped in errUnconfirmed, unless no broker was reachable.
 func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) error) error {
+	ctx, release := s.withGrace(ctx)
+	defer release()
 	if s.timeout == 0 {
 		return f(ctx)
 	}
@@ -433,7 +455,11 @@ func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) erro
 	return err
 }
 
+// send passes a message to the stream. After ctx has ended, it waits for the earlier messages and fails instead.
 func (s *sender) send(ctx context.Context, body []byte, headers map[string]string) error {
+	if ctx.Err() != nil {
+		return cmp.Or(s.withinTimeout(ctx, s.stream.Flush), context.Cause(ctx))
+	}
 	return s.withinTimeout(ctx, func(ctx context.Context) error {
 		return s.stream.Send(ctx, s.to, headers["content-type"], body, headers)
 	})
@@ -486,11 +512,11 @@ func (s *sender) sendCopies(ctx context.Context, body []byte, count int) error {
 }
 
 // sendStdin sends the lines of standard input. On a terminal, it first prints instructions.
-func (s *sender) sendStdin(cmd *cobra.Command) error {
+func (s *sender) sendStdin(cmd *cobra.Command, in io.Reader) error {
 	if cli.IsTerminal(cmd.InOrStdin()) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Type one message per line. Press ctrl+d to finish.")
 	}
-	return s.sendLines(cmd.Context(), cmd.InOrStdin())
+	return s.sendLines(cmd.Context(), in)
 }
 
 // sendLines sends each line as a message, and waits for all confirmations.

@@ -9,12 +9,12 @@ import (
 	"io"
 	"maps"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
 	"baton/node/broker"
-	"baton/node/client"
 	"baton/node/client/export"
 )
 
@@ -70,8 +70,11 @@ func (in *sendInput) readsStdin(cmd *cobra.Command) bool {
 
 // open returns the source of the messages. The caller closes it.
 func (in *sendInput) open(cmd *cobra.Command) (io.ReadCloser, error) {
-	if in.flag == "body" || in.readsStdin(cmd) {
-		return io.NopCloser(cmd.InOrStdin()), nil
+	if in.flag == "body" {
+		return io.NopCloser(strings.NewReader(in.body)), nil
+	}
+	if in.readsStdin(cmd) {
+		return interruptibleReader(cmd.Context(), io.NopCloser(cmd.InOrStdin())), nil
 	}
 	if err := cli.CheckInputFile(in.path); err != nil {
 		return nil, err
@@ -80,11 +83,24 @@ func (in *sendInput) open(cmd *cobra.Command) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", in.flag, err)
 	}
-	return f, nil
+	return interruptibleReader(cmd.Context(), f), nil
 }
 
-// sendFile sends all of r as one message, count times.
-func (s *sender) sendFile(ctx context.Context, r io.Reader, count int) error {
+// interruptibleReader returns a reader of r that fails when ctx ends, even if r is a blocked pipe or terminal.
+// It closes r after the last read.
+func interruptibleReader(ctx context.Context, r io.ReadCloser) io.ReadCloser {
+	reader, writer := io.Pipe()
+	context.AfterFunc(ctx, func() { writer.CloseWithError(context.Cause(ctx)) })
+	go func() {
+		defer r.Close()
+		_, err := io.Copy(writer, r)
+		writer.CloseWithError(err)
+	}()
+	return reader
+}
+
+// sendAll sends all of r as one message, count times.
+func (s *sender) sendAll(ctx context.Context, r io.Reader, count int) error {
 	body, err := io.ReadAll(io.LimitReader(r, int64(broker.BodyMax)+1))
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
@@ -97,7 +113,7 @@ func (s *sender) sendFile(ctx context.Context, r io.Reader, count int) error {
 
 // load sends the exported messages in r, and waits for all confirmations. It skips blank lines, and stops at
 // the first line that is invalid or that the broker rejects.
-func (s *sender) load(ctx context.Context, conn *client.Client, r io.Reader) error {
+func (s *sender) load(ctx context.Context, r io.Reader) error {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, exportLineMax)
 	var lineOf []int // line number of each message that was passed to the stream
@@ -108,7 +124,7 @@ func (s *sender) load(ctx context.Context, conn *client.Client, r io.Reader) err
 			continue
 		}
 		var m export.Message
-		m, inputErr = s.parseExported(ctx, conn, scanner.Bytes())
+		m, inputErr = s.parseExported(ctx, scanner.Bytes())
 		if inputErr != nil {
 			break
 		}
@@ -131,7 +147,7 @@ func (s *sender) load(ctx context.Context, conn *client.Client, r io.Reader) err
 }
 
 // parseExported converts one line of --load to a message. The headers of the flags replace those of the line.
-func (s *sender) parseExported(ctx context.Context, conn *client.Client, line []byte) (export.Message, error) {
+func (s *sender) parseExported(ctx context.Context, line []byte) (export.Message, error) {
 	m, err := export.Parse(line)
 	if err != nil {
 		return m, err
@@ -141,7 +157,7 @@ func (s *sender) parseExported(ctx context.Context, conn *client.Client, line []
 	if !m.NeedsShovel {
 		return m, nil
 	}
-	peer, err := conn.Peer(ctx)
+	peer, err := s.conn.Peer(ctx)
 	if err != nil {
 		return m, err
 	}
