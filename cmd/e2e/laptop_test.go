@@ -35,7 +35,6 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 		"HOME=" + binary,
 		"TMPDIR=" + dir,
 		"http_proxy=http://127.0.0.1:1",
-		"BATON_ZK_PATH=/prod",
 		"BATON_LOGIN=ops",
 	}
 	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "DATA_DIR"} {
@@ -43,6 +42,7 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	}
 	env := append([]string{
 		"BATON_ZK=127.0.0.1:1",
+		"BATON_ZK_PATH=/prod",
 		"BATON_URI=127.0.0.1:1",
 		"BATON_SYNC=none",
 		"BATON_NODES=a,b",

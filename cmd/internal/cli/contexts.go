@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"baton/node"
 	"baton/node/pkg/atomicfile"
 )
 
@@ -144,9 +146,40 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 		_ = fs.Set("uri", "")
 	}
 
+	err = checkContextPath(fs, name, path)
+	if err != nil {
+		return err
+	}
 	alreadySet := markContextFlags(fs)
 	file := &ConfigFile{path: path}
 	return file.load(fs, alreadySet)
+}
+
+// checkContextPath refuses a ZooKeeper path that is not the path of the context with the given file. The context's
+// node addresses would otherwise lead to its own cluster. --cluster overrides BATON_ZK_PATH, and the path is
+// not checked if the user has named the servers too.
+func checkContextPath(fs *pflag.FlagSet, name, file string) error {
+	pathFromEnv := fs.Changed("zk-path") && !OnCommandLine(fs, ClusterFlag)
+	namesPath := pathFromEnv || OnCommandLine(fs, "zk-path")
+	if !namesPath || OnCommandLine(fs, "zk") || usesEndpoints(fs) {
+		return nil
+	}
+	config := nodeConfigFlag{path: file}
+	settings, err := config.readSettings()
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	return checkSamePath(fs, settings, fmt.Sprintf("the context %q", name))
+}
+
+// checkSamePath returns an [otherPathError] unless the value of --zk-path is the path in the settings of source.
+func checkSamePath(fs *pflag.FlagSet, settings map[string]string, source string) error {
+	path := fs.Lookup("zk-path").Value.String()
+	sourcePath := cmp.Or(settings["zk-path"], node.DefaultZKPath)
+	if path == sourcePath {
+		return nil
+	}
+	return otherPathError(fs, path, source, sourcePath)
 }
 
 // markContextFlags annotates the flags that a context may set. It returns a map that is true for the

@@ -223,12 +223,12 @@ func (t *Target) endpointsOnly() bool { return len(t.Endpoints) > 0 && !t.hasSet
 
 // PrefersNodes reports whether discovery asks the nodes before ZooKeeper. This is the case for
 // --endpoints. It is also the case for a context and for --config, unless the command line has
-// --zk-password-file.
+// --zk-password-file, or other settings override the file's ZooKeeper location.
 func (t *Target) PrefersNodes() bool {
 	if t.endpointsOnly() {
 		return true
 	}
-	return t.hasSettings() && !OnCommandLine(t.command.Flags(), "zk-password-file")
+	return t.hasSettings() && !t.config.overridden && !OnCommandLine(t.command.Flags(), "zk-password-file")
 }
 
 // ClientAddresses returns the distinct STOMP addresses of the members.

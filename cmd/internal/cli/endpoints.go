@@ -65,7 +65,7 @@ func usesEndpoints(fs *pflag.FlagSet) bool {
 const CombinesEndpoints = "baton-combines-endpoints"
 
 // resolveEndpoints rejects --endpoints if another flag on the command line also selects a cluster. If the
-// endpoints came from BATON_ENDPOINTS, it clears them instead.
+// endpoints came from BATON_ENDPOINTS, it clears them instead, unless the default cluster would replace them.
 func resolveEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
 	if !usesEndpoints(fs) {
@@ -81,6 +81,11 @@ func resolveEndpoints(cmd *cobra.Command) error {
 			continue
 		}
 		if !OnCommandLine(fs, "endpoints") {
+			namesContext := OnCommandLine(fs, ClusterFlag) && cmd.Flag(ClusterFlag).Value.String() != ""
+			namesCluster := namesContext || OnCommandLine(fs, "uri") || OnCommandLine(fs, "config") || fs.Changed("zk")
+			if !namesCluster {
+				return fmt.Errorf("%s and --%s cannot be used together: add --zk, or remove one of them", EnvName("endpoints"), name)
+			}
 			endpoints := cmd.Flag("endpoints").Value.(*endpointList)
 			*endpoints = nil
 			return nil

@@ -20,6 +20,8 @@ import (
 type nodeConfigFlag struct {
 	path      string
 	localNode map[string]string // admin address of the configured node, by its ID
+	// overridden is true if ZooKeeper settings override the file of BATON_CONFIG. They may name another cluster.
+	overridden bool
 }
 
 func (c *nodeConfigFlag) String() string { return c.path }
@@ -43,15 +45,14 @@ func resolveNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 
 	configOnCommandLine := OnCommandLine(fs, "config")
 	for _, name := range []string{ClusterFlag, "uri", "zk", "endpoints"} {
-		if !OnCommandLine(fs, name) {
+		if !OnCommandLine(fs, name) || fs.Lookup(name).Value.String() == "" { // --cluster none selects no cluster
 			continue
 		}
 		if !configOnCommandLine {
 			config.path = ""
 			return nil, nil
 		}
-		excludesConfig := name == ClusterFlag || name == "uri"
-		if excludesConfig && fs.Lookup(name).Value.String() != "" {
+		if name == ClusterFlag || name == "uri" {
 			return nil, fmt.Errorf("--config and --%s cannot be used together", name)
 		}
 	}
@@ -74,7 +75,15 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 		return fmt.Errorf("--config %s: \"zk-path\" has no value", c.path)
 	}
 
+	if OnCommandLine(fs, "zk-path") && !OnCommandLine(fs, "zk") {
+		err := checkSamePath(fs, settings, "--config "+c.path)
+		if err != nil {
+			return err
+		}
+	}
+
 	configOnCommandLine := OnCommandLine(fs, "config")
+	c.overridden = !configOnCommandLine && (fs.Changed("zk") || fs.Changed("zk-path"))
 	if err := setConnectionFlags(fs, connectionFlagValues(fs, settings), configOnCommandLine); err != nil {
 		return fmt.Errorf("--config %s: %w", c.path, err)
 	}

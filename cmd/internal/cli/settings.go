@@ -69,6 +69,10 @@ func configure(cmd *cobra.Command) (contextName string, err error) {
 	if nodeConfig != nil {
 		return "", nodeConfig.apply(cmd.Flags())
 	}
+	err = checkUnusedURI(cmd.Flags())
+	if err != nil {
+		return "", err
+	}
 	contextName, err = selectContext(cmd)
 	if err != nil {
 		return "", err
@@ -78,6 +82,20 @@ func configure(cmd *cobra.Command) (contextName string, err error) {
 		return "", nil
 	}
 	return contextName, applyContext(cmd.Flags(), contextName)
+}
+
+// checkUnusedURI returns an error if only BATON_URI names a cluster, and the command connects to a cluster
+// but has no --uri. The command would otherwise use the default cluster.
+func checkUnusedURI(fs *pflag.FlagSet) error {
+	usesAdminAPI := fs.Lookup(ClusterFlag) != nil && fs.Lookup("token-file") != nil && fs.Lookup("uri") == nil
+	if !usesAdminAPI || os.Getenv(EnvName("uri")) == "" {
+		return nil
+	}
+	if fs.Changed("zk") || usesEndpoints(fs) || fs.Lookup(ClusterFlag).Value.String() != "" {
+		return nil
+	}
+	return errors.New("BATON_URI names a broker, but this command needs a cluster: " +
+		"use --cluster, --config, --endpoints or --zk, or unset the variable")
 }
 
 // inherited is the annotation for a flag whose value came from the environment or a context.

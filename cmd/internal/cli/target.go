@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -143,6 +144,10 @@ func AddClusterFlags(c *cobra.Command, t *Target) {
 // Locate selects the local demo if no flag names a cluster. Otherwise it prepares the HTTP client
 // for the admin API.
 func (t *Target) Locate(cmd *cobra.Command) error {
+	err := node.CheckZKPath(t.Path)
+	if err != nil {
+		return Exit(ExitUsage, err)
+	}
 	if len(t.Servers) > 0 || len(t.Endpoints) > 0 {
 		return t.SetCredentials(adminapi.Credentials{})
 	}
@@ -153,15 +158,28 @@ func (t *Target) Locate(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
-		matchesDemo := name == "zk-path" && t.Path == demo.Path
-		if OnCommandLine(cmd.Flags(), name) && !matchesDemo {
+	if cmd.Flags().Changed("zk-path") && t.Path != demo.Path {
+		return otherPathError(cmd.Flags(), t.Path, "the running demo", demo.Path)
+	}
+	for _, name := range []string{"zk-tls", "zk-password-file", "ca", "cert"} {
+		if OnCommandLine(cmd.Flags(), name) {
 			return UsageError("--%s does not apply to the running demo: name the cluster with --zk or --endpoints", name)
 		}
 	}
 	t.Servers = demo.ZooKeeper
 	t.Path = demo.Path
 	return nil
+}
+
+// otherPathError returns the usage error for a --zk-path or BATON_ZK_PATH that differs from the path of
+// the selected cluster. source describes that cluster, as in "the running demo".
+func otherPathError(fs *pflag.FlagSet, path, source, sourcePath string) error {
+	setting := EnvName("zk-path")
+	if OnCommandLine(fs, "zk-path") {
+		setting = "--zk-path"
+	}
+	return UsageError("%s %s does not apply to %s, whose path is %s: correct the path, or name the cluster with --zk or --cluster",
+		setting, escape.ShellQuote(path), source, sourcePath)
 }
 
 // SetCredentials creates the HTTP client for the admin API. The client sends the credentials only
@@ -212,6 +230,9 @@ func (f zkServersFlag) String() string { return strings.Join(f.Servers, ",") + f
 func (f zkServersFlag) Set(s string) (err error) {
 	f.Servers, f.chroot, err = zkclient.ParseServers(s)
 	f.updatePath()
+	if err == nil && s != "" && len(f.Servers) == 0 {
+		return fmt.Errorf("%q contains no server address; use host:port", s)
+	}
 	return err
 }
 

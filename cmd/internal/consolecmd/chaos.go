@@ -39,7 +39,11 @@ the actions and the current targets.
 		Example: "  baton chaos kill leader\n" +
 			"  baton chaos power-loss n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if basePort == 0 {
+			namesZooKeeper := cmd.Flags().Changed("zk") || cmd.Flags().Changed("zk-path")
+			if namesZooKeeper && cli.OnCommandLine(cmd.Flags(), "base-port") {
+				return cli.UsageError("--base-port cannot be used together with --zk or --zk-path")
+			}
+			if basePort == 0 || namesZooKeeper {
 				basePort, err = findDemoPort(cmd.Context(), target, cmd.Flags().Changed("zk-path"))
 				if err != nil {
 					return err
