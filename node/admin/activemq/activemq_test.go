@@ -268,3 +268,11 @@ func TestResponseMemoryIsBounded(t *testing.T) {
 		require.True(t, refused, "%.100s", request)
 	}
 }
+
+func TestFollowerReportsNoQueues(t *testing.T) {
+	s := source()
+	s.Status = func() adminapi.Status { return adminapi.Status{Role: adminapi.RoleFollower} }
+	page := httptest.NewRecorder()
+	s.QueuePage(page, nil)
+	require.Equal(t, "<queues>\n\n</queues>\n", page.Body.String())
+}

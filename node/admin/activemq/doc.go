@@ -5,7 +5,7 @@
 //
 // Any brokerName is accepted and echoed; a pattern is matched against Source.BrokerName. Attributes
 // have ActiveMQ's names and the closest Baton values. An attribute without an equivalent does not
-// exist. Every node responds. A follower reports Slave as true and has no topics or consumers.
+// exist. Every node responds. A follower reports Slave as true and has no destinations or consumers.
 //
 // As in Jolokia, errors have HTTP status 200 with the real status in the body, and slashes in JSON
 // strings are escaped.

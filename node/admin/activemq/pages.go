@@ -56,7 +56,7 @@ func escapeXML(s string) (string, error) {
 	return b.String(), err
 }
 
-// QueuePage serves /admin/xml/queues.jsp.
+// QueuePage serves /admin/xml/queues.jsp. The list is empty on a follower.
 func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
 	writePage(w, "queues", s.takeSnapshot().queues)
 }

@@ -34,9 +34,12 @@ func (d durableRow) Undelivered() uint64 {
 }
 
 // takeSnapshot reads the destinations and durable subscriptions of the node. A durable subscription to
-// several topics gets one row for each topic.
+// several topics gets one row for each topic. Only the leader has rows, because a follower does not know the consumers.
 func (s Source) takeSnapshot() *snapshot {
 	snap := &snapshot{details: s.Details()}
+	if s.Status().Role != adminapi.RoleLeader {
+		return snap
+	}
 	counters := map[[2]string]adminapi.Queue{} // by client ID and subscription name
 	for _, q := range s.Queues() {
 		isDurableSubscription := q.Subscription != ""
