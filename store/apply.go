@@ -278,7 +278,7 @@ func (s *Store) Truncate(to record.Position) error {
 	}
 	if to < s.start.Applied {
 		return fmt.Errorf("%w (requested position %d, log start %d, lowest allowed position %d); "+
-			"empty the data directory so that the node copies the log from the leader",
+			"check that baton status shows a leader, and then move the data directory aside, so that the node copies the leader's log",
 			ErrTrimmed, to, s.start.Base, s.start.Applied)
 	}
 	s.halt = haltState{}

@@ -132,7 +132,7 @@ func (e *Elector) checkBootstrapLog(v View, s Self, newestEpoch record.Epoch) (S
 	if s.LastEpoch < newestEpoch {
 		return wait("waiting for a member whose log has the member list of epoch %d", newestEpoch), false
 	}
-	step := wait("no running node has the member list; start a node that has data, or recover without it by running")
+	step := wait("no running node has the member list; start a node that has data")
 	return offerRecovery(step), false
 }
 
@@ -173,7 +173,7 @@ func (e *Elector) awaitBootstrap(running, replicas int, anySealed bool) (Step, b
 	case running < quorum.Size(replicas):
 		return step, false
 	case anySealed:
-		return offerRecovery(waitForOperator("%s, or recover without them by running", step.Reason)), false
+		return offerRecovery(waitForOperator("%s", step.Reason)), false
 	}
 	graceExpired := e.heldFor("bootstrap", "", bootstrapGrace)
 	return step, graceExpired

@@ -12,7 +12,13 @@ import (
 	"baton/store/record"
 )
 
-const forceCommand = "baton cluster recover --yes"
+// A node on an unmounted volume looks like a node that has lost its disk. The advice for a forced
+// recovery therefore always follows checkVolumes.
+const (
+	checkVolumes = "check that each node's data volume is mounted and that its --data-dir is correct"
+	forceAdvice  = "only if the data is lost, review the loss with baton cluster recover --dry-run, " +
+		"and then accept it with baton cluster recover --yes"
+)
 
 // Forced describes a forced recovery: the cluster continues from one chosen log, which may lack
 // committed records. Each node applies the recovery before it seals Epoch.
@@ -80,11 +86,11 @@ func Diagnose(v View) Outage {
 		}
 	}
 
-	remedy := "recover from the newest remaining log with: " + forceCommand
+	remedy := checkVolumes
 	if absent := c.absentNodes(v.nodes()); len(absent) > 0 {
-		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
+		remedy = fmt.Sprintf("start %s, which may have the data; %s", strings.Join(absent, " or "), remedy)
 	}
-	return Outage{Cause: cause, Remedy: remedy + " (add --dry-run to see what would be lost)", Forcible: true}
+	return Outage{Cause: cause, Remedy: remedy + "; " + forceAdvice, Forcible: true}
 }
 
 // DiagnoseResponding is like [Diagnose], but counts only the registered nodes that respond to the

@@ -96,5 +96,5 @@ func TestClusterThatHadDataIsNotBootstrappedAgain(t *testing.T) {
 		Sealed:      5,
 	})
 	require.Equal(t, election.Wait, d.Kind)
-	require.Contains(t, d.Reason, "baton cluster recover --yes")
+	require.Regexp(t, "is mounted.*baton cluster recover --dry-run.*baton cluster recover --yes", d.Reason)
 }

@@ -21,9 +21,9 @@ func waitForOperator(format string, args ...any) Step {
 	return step
 }
 
-// offerRecovery adds the command for a forced recovery to a Wait step.
+// offerRecovery adds the advice on a forced recovery to a Wait step.
 func offerRecovery(step Step) Step {
-	step.Reason += ": " + forceCommand
+	step.Reason += "; " + checkVolumes + "; " + forceAdvice
 	step.Forcible = true
 	return step
 }

@@ -25,7 +25,7 @@ func TestEmptyNodesDoNotBootstrapWhileANodeIsCorrupt(t *testing.T) {
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n2", Incarnation: "i2", Replicas: 3})
 	require.Equal(t, election.Wait, d.Kind)
 	require.True(t, d.NeedsOperator)
-	require.Contains(t, d.Reason, "baton cluster recover")
+	require.Regexp(t, "is mounted.*baton cluster recover", d.Reason)
 }
 
 // The learner n3 sealed epoch 9 before ZooKeeper was wiped. It cannot follow epoch 5.
@@ -75,7 +75,7 @@ func TestLeaderWithoutVotersOffersRecoveryAfterWipe(t *testing.T) {
 			require.True(t, election.Diagnose(v).Forcible)
 			d = election.New(election.Config{}).Decide(t0, v, self("n2", withDeadLink, func(s *election.Self) { s.Incarnation = "newn2" }))
 			require.Equal(t, election.Wait, d.Kind)
-			require.Contains(t, d.Reason, "baton cluster recover")
+			require.Regexp(t, "is mounted.*baton cluster recover", d.Reason)
 		})
 	}
 }

@@ -32,8 +32,8 @@ the possible data loss. After you confirm, the cluster continues from the newest
 intact log. A single flipped bit in a batch is corrected. Logs that diverge from
 the chosen log are quarantined, not deleted.
 
-If a node that is down may still have the data, start that node instead. A
-majority of the member IDs must be running. For a lost host, start a node with the
+Check first that each node's data volume is mounted. If a node that is down may
+still have the data, start that node instead. A majority of the member IDs must be running. For a lost host, start a node with the
 same ID and an empty data directory on any host.
 
 Any running node can perform the recovery, and records it in its audit log. The
@@ -91,7 +91,8 @@ func confirmRecovery(cmd *cobra.Command, target cli.Target, shown recoveryPrevie
 	describe := func() (cli.Effect, error) {
 		prompted = true
 		return cli.Effect{
-			Text:    "This discards all data that is not in the log of " + shown.report.Source + ".",
+			Text: "Check first that each node's data volume is mounted. " +
+				"This discards all data that is not in the log of " + shown.report.Source + ".",
 			Details: shown.report,
 		}, nil
 	}

@@ -528,7 +528,7 @@ func (s clusterStatus) versionNote() string {
 	if s.Incompatible > 0 {
 		return fmt.Sprintf(
 			"nodes that cannot join, because they run an incompatible version of Baton: %d; "+
-				"stop them, or run the cluster's version with an empty data directory",
+				"run the cluster's version on them; if it refuses a data directory, keep that directory and use a new one",
 			s.Incompatible)
 	}
 	nodesByVersion := map[string][]string{}

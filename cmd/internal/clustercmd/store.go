@@ -282,7 +282,7 @@ func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, in
 	text := "No loss is known. Start the node, and check it with baton status."
 	result["incomplete"] = incomplete
 	if incomplete {
-		text = "Later messages are missing. Start the node, and then accept the loss with: baton cluster recover"
+		text = "Later messages are missing. Start the node, and then review the loss with: baton cluster recover --dry-run"
 	}
 	if len(quarantined) > 0 {
 		result["quarantined"] = filepath.Join(cfg.Dir, quarantined[len(quarantined)-1])

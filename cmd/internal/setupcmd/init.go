@@ -627,7 +627,7 @@ func saveContext(name, from string) (to string, err error) {
 	}
 	to = filepath.Join(dir, name)
 	if _, err := os.Lstat(to); err == nil {
-		return to, fmt.Errorf("%s already exists and belongs to another cluster: remove it first", to)
+		return to, fmt.Errorf("%s already exists and belongs to another cluster: choose another name, or move that directory aside", to)
 	}
 	files, err := os.ReadDir(from)
 	if err != nil {

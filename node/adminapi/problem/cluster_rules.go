@@ -144,7 +144,8 @@ func (f *finder) setNoQuorumRemedy(p *Problem, leader *adminapi.Status) {
 			", or check the network between " + leader.Node + " and " + joinList(unreached) + networkFaults
 	}
 	if f.lostDataOnQuorum(leader) {
-		p.Remedy = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
+		p.Remedy = "Too many nodes lack their data. Check that their data volumes are mounted. " +
+			"If the data is lost, create a backup, and then recover from the quorum loss."
 		p.Command = command("help disaster-recovery")
 	}
 }
