@@ -146,27 +146,27 @@ func (r *role) handleProbeResult(m group.Member, node string, err error) {
 	}
 
 	previousReason := claim.reason
-	switch {
-	case errors.Is(err, errNotProbeable):
+	if err != nil { // after a reboot, the znode is that of this node's own previous process
 		claim.reason = fmt.Sprintf(
-			"node ID %s is or was recently in use on another host (admin address %s); "+
-				"stop that process, or give this node a unique --id and --data-dir; "+
-				"this node joins when the znode %s expires in ZooKeeper",
+			"a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper; "+
+				"if it does not expire, check whether two nodes have the same --id",
 			id, m.Data.Admin, m.Eid)
-	case err != nil:
-		claim.reason = fmt.Sprintf(
-			"a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper",
-			id, m.Data.Admin, m.Eid)
-	default:
+	} else {
 		claim.lost = true
 		claim.reason = fmt.Sprintf(
 			"node ID %s is in use by another process (admin address %s), so this process cannot join; "+
-				"restart it with an empty --data-dir, and either use a unique --id or stop the other process",
+				"check which process should have this ID; keep this data directory; "+
+				"restart this process with a new, empty --data-dir, and either use a unique --id or stop the other process",
 			id, m.Data.Admin)
 	}
-	if claim.reason != previousReason {
-		log := r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), claim.reason)
+	if claim.reason == previousReason {
+		return
+	}
+	log := r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), claim.reason)
+	if claim.lost {
 		log.Error("cannot join the cluster", "reason", claim.reason)
+	} else {
+		log.Warn("waiting to join the cluster", "reason", claim.reason)
 	}
 }
 
