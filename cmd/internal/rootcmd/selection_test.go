@@ -36,7 +36,7 @@ func TestNamedTargetIsNeverReplacedByTheDefault(t *testing.T) {
 	check := func(t *testing.T, selectors string) {
 		code, output := run(t, "queue list --timeout 2s"+applySelectors(t, selectors))
 		assert.NotEqual(t, cli.ExitOK, code, output)
-		assert.NotContains(t, output, "127.0.0.1:9", "the ZooKeeper server of the default cluster")
+		assert.NotContains(t, output, "127.0.0.1:9: ", "an error of the default cluster")
 	}
 	defaults := map[string]func(*testing.T){
 		"demo": fakeDemo,
