@@ -37,7 +37,7 @@ func TestDiagnose(t *testing.T) {
 			false,
 		},
 		{"both followers have new disks", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
-		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
+		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data; check", true},
 		{"a restored backup waits at the old path", restored, "give all nodes an unused ZooKeeper path", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
