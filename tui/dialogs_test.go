@@ -30,8 +30,8 @@ func TestDialogsLeaveTheNodesVisible(t *testing.T) {
 			for _, keys := range dialogs {
 				snap := tuitest.MustState(state)
 				m := startModel(Config{Launched: snap.Launched, Theme: plain()}, snap, size[0], size[1])
-				lastNode := " " + snap.Nodes[len(snap.Nodes)-1].ID + " "
-				rows := 1 + slices.IndexFunc(strings.Split(m.View(), "\n"), func(row string) bool { return strings.Contains(row, "○"+lastNode) })
+				isLastNode := func(row string) bool { return strings.Contains(row, "○ "+snap.Nodes[len(snap.Nodes)-1].ID) }
+				rows := 1 + slices.IndexFunc(strings.Split(m.View(), "\n"), isLastNode)
 				require.Positive(t, rows)
 				before := strings.Split(m.View(), "\n")[:rows]
 				press(m, keys...)

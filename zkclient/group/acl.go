@@ -205,7 +205,8 @@ func (r restriction) deleteUnlessOwned(child string) error {
 func (r restriction) deleteChild(child string) error {
 	err := r.s.Delete(r.ctx, child, zkclient.AnyVersion)
 	if errors.Is(err, zkclient.ErrNotEmpty) {
-		return fmt.Errorf("%s belongs to another client and has children; if no application uses it, delete it as the ZooKeeper superuser", child)
+		return fmt.Errorf("%s belongs to another client and has children; "+
+			"if no application uses it, delete it as the ZooKeeper superuser", child)
 	}
 	return err
 }

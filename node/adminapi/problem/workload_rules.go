@@ -253,7 +253,8 @@ func setSymptomRemedy(p *Problem, symptom adminapi.Symptom) {
 	case QueueAlarm:
 		p.Remedy = "Check the queue's consumers."
 	case DeadLettersWaiting:
-		p.Remedy = "Consume messages, raise store-limit, or purge unneeded messages. The dead letters then move by themselves. " + reloadAdvice
+		p.Remedy = "Consume messages, raise store-limit, or purge unneeded messages. " +
+			"The dead letters then move by themselves. " + reloadAdvice
 	case SchedulesWaiting:
 		p.Remedy = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss. " +
 			reloadAdvice
