@@ -103,7 +103,7 @@ func (t *Target) knownAddresses() AddressBook {
 		return AddressBook{}
 	}
 	book := readAddressBook(t.cacheFile(), t.Path)
-	if t.command != nil {
+	if t.command != nil && !t.config.overridden {
 		if dir := settingsDir(t.command.Flags()); len(book.Admin) == 0 && dir != "" {
 			book = readAddressBook(filepath.Join(dir, AddressBookName), t.Path)
 		}
@@ -112,7 +112,9 @@ func (t *Target) knownAddresses() AddressBook {
 	if book.Admin == nil {
 		book.Admin = map[string]string{}
 	}
-	maps.Copy(book.Admin, t.config.localNode)
+	if !t.config.overridden { // the nodes of the file may belong to another cluster
+		maps.Copy(book.Admin, t.config.localNode)
+	}
 	return book
 }
 

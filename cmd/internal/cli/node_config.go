@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"baton/node"
 	"baton/node/auth/certs"
 	"baton/node/listener"
 	"baton/node/pkg/strictyaml"
@@ -56,7 +57,14 @@ func resolveNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 			return nil, fmt.Errorf("--config and --%s cannot be used together", name)
 		}
 	}
-	return config, nil
+	if configOnCommandLine {
+		return config, nil
+	}
+	contextFlag := fs.Lookup(ClusterFlag)
+	if contextFlag != nil && contextFlag.Value.String() != "" {
+		return nil, errors.New("BATON_CONFIG and BATON_CLUSTER both select a cluster: use --config or --cluster, or unset one of them")
+	}
+	return config, checkUnusedURI(fs)
 }
 
 // KeepsNodeCredentials marks the flag --login of a command that needs both the admin role and a
@@ -83,7 +91,9 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 	}
 
 	configOnCommandLine := OnCommandLine(fs, "config")
-	c.overridden = !configOnCommandLine && (fs.Changed("zk") || fs.Changed("zk-path"))
+	differsInEnv := func(name, inFile string) bool { return cmp.Or(os.Getenv(EnvName(name)), inFile) != inFile }
+	otherZooKeeper := differsInEnv("zk", settings["zk"]) || differsInEnv("zk-path", cmp.Or(settings["zk-path"], node.DefaultZKPath))
+	c.overridden = !configOnCommandLine && otherZooKeeper
 	if err := setConnectionFlags(fs, connectionFlagValues(fs, settings), configOnCommandLine); err != nil {
 		return fmt.Errorf("--config %s: %w", c.path, err)
 	}

@@ -74,13 +74,18 @@ func TestPathOfAnotherClusterDoesNotReachTheConfiguredNodes(t *testing.T) {
 	saveContext(t, "a", "zk: "+zk+"\nendpoints: "+leader+"\n")
 	require.NoError(t, os.WriteFile("node.yaml", fmt.Appendf(nil, "id: n1\nzk: %s\nlisten-admin: %s\n", zk, leader), 0o600))
 	for selectors, want := range map[string]int{
-		"--cluster=a --zk-path=/other":                cli.ExitUsage,
-		"--config=node.yaml --zk-path=/other":         cli.ExitUsage,
-		"BATON_CLUSTER=a BATON_ZK_PATH=/other":        cli.ExitUsage,
-		"BATON_CONFIG=node.yaml BATON_ZK_PATH=/other": cli.ExitUnreachable,
-		"--cluster=a BATON_ZK_PATH=/other":            cli.ExitOK,
-		"--zk=" + zk + " --zk-path=/":                 cli.ExitUsage,
-		"--zk=" + zk + " --zk-path=/baton/":           cli.ExitUsage,
+		"--cluster=a --zk-path=/other":                             cli.ExitUsage,
+		"--config=node.yaml --zk-path=/other":                      cli.ExitUsage,
+		"BATON_CLUSTER=a BATON_ZK_PATH=/other":                     cli.ExitUsage,
+		"BATON_CONFIG=node.yaml BATON_ZK_PATH=/other":              cli.ExitUnreachable,
+		"BATON_CONFIG=node.yaml BATON_ZK=127.0.0.1:2":              cli.ExitUnreachable,
+		"BATON_CONFIG=node.yaml BATON_ZK=" + zk:                    cli.ExitOK,
+		"BATON_CONFIG=node.yaml BATON_CLUSTER=a":                   cli.ExitUsage,
+		"BATON_CONFIG=node.yaml BATON_URI=127.0.0.1:2":             cli.ExitUsage,
+		"--config=node.yaml BATON_CLUSTER=a BATON_URI=127.0.0.1:2": cli.ExitOK,
+		"--cluster=a BATON_ZK_PATH=/other":                         cli.ExitOK,
+		"--zk=" + zk + " --zk-path=/":                              cli.ExitUsage,
+		"--zk=" + zk + " --zk-path=/baton/":                        cli.ExitUsage,
 	} {
 		t.Run(selectors, func(t *testing.T) { expect(t, "queue list"+applySelectors(t, selectors), want) })
 	}
