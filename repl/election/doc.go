@@ -52,6 +52,7 @@
 //   - A leader that is replaced while it cannot serve, or while it waits for acks, publishes a [Stall].
 //     Its log is often the longest, so it sits out: the election counts neither its log nor its seal, and
 //     the safety argument is unchanged. If the other voters cannot elect a leader, its log and its seal count.
+//   - A leader that resigns, for example because its client port is in use, also publishes a [Stall].
 //   - From the second stall on, the followers delay the next election, by up to seven stall limits.
 //
 // Sitting out and the delay end together, when a later leader publishes that it is stable: it has

@@ -227,10 +227,10 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 	}
 
 	required := quorum.Size(c.Replicas)
-	canSeal := countCanSeal(voters, c)
-	// Wait before starting another election, even if this one cannot succeed. An immediate retry
-	// would find the same nodes ineligible.
-	cannotSucceed := canSeal < required && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
+	canSeal, canSealNext := countCanSeal(voters, c)
+	// An election that cannot succeed is retried before its timeout only if the next one can succeed.
+	retryHelps := canSeal < required && canSealNext >= required
+	cannotSucceed := retryHelps && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
 	stuck := cannotSucceed || timedOut()
 	if stuck && len(voters) >= required {
 		return e.startElection(v, s, voters, fmt.Sprintf("the election for epoch %d timed out without a quorum", c.Epoch))
@@ -243,14 +243,17 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 }
 
 // countCanSeal returns the number of voters that have sealed the current election or can still seal it.
-func countCanSeal(voters []Member, c Cluster) int {
-	n := 0
+// next adds the healthy voters, which can seal the next election.
+func countCanSeal(voters []Member, c Cluster) (current, next int) {
 	for _, m := range voters {
 		if m.canSeal(c) {
-			n++
+			current++
+		}
+		if m.canSeal(c) || !m.Unhealthy {
+			next++
 		}
 	}
-	return n
+	return current, next
 }
 
 // alreadySealedReason explains an election that starts because a node has sealed a higher epoch than

@@ -754,3 +754,20 @@ func TestElectionReportsDecidingRule(t *testing.T) {
 	require.Equal(t, election.Elect, d.Kind)
 	require.Equal(t, []any{"n3", record.Epoch(6), election.RuleWeight}, []any{d.Cluster.Leader, d.Cluster.Epoch, d.Rule})
 }
+
+// Another election cannot succeed while a node that the quorum needs is ineligible.
+func TestElectionWaitsForIneligibleNode(t *testing.T) {
+	e := election.New(election.Config{ElectionTimeout: time.Second})
+	v := threeMemberView(sealing("n1", "n2"), func(v *election.View) {
+		v.Members = v.Members[:2]
+		v.Members[1].Position = -1
+		v.Members[1].Unhealthy = true
+	})
+	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed = 0, 6 })
+	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind)
+	require.Equal(t, election.Wait, e.Decide(t0.Add(time.Second), v, s).Kind)
+
+	v.Members[1].Unhealthy = false
+	d := e.Decide(t0.Add(time.Second), v, s)
+	require.Equal(t, election.StartElection, e.Decide(t0.Add(time.Second+d.Wake), v, s).Kind)
+}

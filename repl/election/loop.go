@@ -482,11 +482,15 @@ func (l *Loop) reloadLogState() {
 	}
 }
 
-// Resign reports the reason, steps down, and makes the node temporarily ineligible.
+// Resign reports the reason, steps down, and makes the node temporarily ineligible. It also records
+// a [Stall], so that the node loses ties when it is eligible again. A corrupt log has its own rules.
 func (l *Loop) Resign(why string) {
 	l.host.ReportResignation(why)
 	l.SuspendCandidacy(why)
 	l.StepDown(why)
+	if l.Self.Damaged == "" {
+		l.Self.Stall = Stall{Epoch: l.Self.Sealed, Count: max(countStalls(l.View, l.Self), 1)}
+	}
 }
 
 // SuspendCandidacy makes this node ineligible as leader for five election timeouts.

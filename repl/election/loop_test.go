@@ -354,3 +354,22 @@ func TestSuccessfulWriteUpdatesView(t *testing.T) {
 	require.True(t, election.StartElection.AtMostOnce() && election.Elect.AtMostOnce())
 	require.False(t, election.Register.AtMostOnce() || election.CreateCluster.AtMostOnce())
 }
+
+// A node that has resigned must lose the next tie. Otherwise it is elected again whenever the quorum needs its seal.
+func TestResignationCountsAsStall(t *testing.T) {
+	for name, leadError := range map[string]error{"while leading": nil, "before leading": errors.New("the port is taken")} {
+		t.Run(name, func(t *testing.T) {
+			p := sealedFollower(self("n2"))
+			p.noPort = leadError
+			p.loop.SetView(threeMemberView(elected("n2")))
+			p.loop.Advance()
+			if leadError == nil {
+				p.loop.Resign("the port is taken")
+			}
+			p.now = p.now.Add(time.Minute)
+			p.loop.Advance()
+			require.Empty(t, p.loop.Self.Ineligible)
+			require.Equal(t, election.Stall{Epoch: 6, Count: 1}, p.loop.Self.Stall)
+		})
+	}
+}
