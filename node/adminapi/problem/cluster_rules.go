@@ -128,11 +128,19 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	f.addOutage(p, age, "no quorum", cause+effect)
 }
 
-// setNoQuorumRemedy replaces the remedy in p if a disk, the network or lost data explains the lost quorum.
+// setNoQuorumRemedy replaces the remedy in p if ZooKeeper, a disk, the network or lost data explains the lost quorum.
 func (f *finder) setNoQuorumRemedy(p *Problem, leader *adminapi.Status) {
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
+	var needZooKeeper []string
+	for s := range f.members {
+		if slices.Contains(absent, s.Node) && cannotLookUpLeader(s) {
+			needZooKeeper = append(needZooKeeper, s.Node)
+		}
+	}
 	switch {
+	case len(needZooKeeper) > 0:
+		p.Remedy = "Restore the connection from " + joinList(needZooKeeper) + " to ZooKeeper, which has the leader's address."
 	case f.leaderReachesNoFollower() && leader.DiskFault != "":
 		p.Remedy = "Correct the fault of the disk of " + leader.Node + "."
 		p.Command = logsCommand(leader.Node)
@@ -309,6 +317,12 @@ func hasLostZooKeeper(s *adminapi.Status) bool {
 	return !s.ZooKeeper.Connected && s.Role != adminapi.RoleStopping && s.Role != adminapi.RoleStarting
 }
 
+// cannotLookUpLeader reports whether a node follows no leader, and has no ZooKeeper connection to find one.
+func cannotLookUpLeader(s *adminapi.Status) bool {
+	seeksLeader := s.Role == adminapi.RoleStarting || s.Role == adminapi.RoleElecting
+	return seeksLeader && s.Link == nil && !s.ZooKeeper.Connected
+}
+
 // checkZooKeeper reports an outage if no node is connected to ZooKeeper. Otherwise it reports each node
 // that has lost its connection, and also this host if it cannot reach ZooKeeper.
 func (f *finder) checkZooKeeper() {
@@ -376,7 +390,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	}
 	leaderMayExist := f.leader != nil || slices.ContainsFunc(f.Nodes, mayBeRunning)
 	if leaderMayExist {
-		p.Remedy += " Do not restart the leader until then."
+		p.Remedy += " Do not restart any node until then."
 	}
 	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", effect+prefixed("; ", why))
 }
@@ -436,7 +450,7 @@ func (f *finder) addLostSession(s *adminapi.Status, preventsFailover bool) {
 	p := Problem{Kind: ZooKeeperLost, Degrades: true, Remedy: remedy, reason: reason}
 	if preventsFailover {
 		p.Severity = Critical
-		p.Remedy += " Do not restart the leader until the connection works."
+		p.Remedy += " Do not restart any node until the connection works."
 		effect += "; failover unavailable"
 	}
 	f.addNode(p, s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))

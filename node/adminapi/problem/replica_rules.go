@@ -240,6 +240,9 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 	case s.Role == adminapi.RoleStarting:
 		p.Remedy = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
 		f.add(p, age, "starting", detail)
+	case cannotLookUpLeader(s):
+		p.Remedy = "Reconnect " + id + " to ZooKeeper, where it looks up the leader's address."
+		f.add(p, age, "not replicating", detail)
 	case linkIsDown || seeksLeader:
 		p.Remedy = "Check that " + id + " can reach the leader at " + f.leader.Addresses[listener.Repl] + "."
 		if s.Link == nil && !f.leader.ZooKeeper.Connected {

@@ -46,10 +46,10 @@ func TestZooKeeperOutageMentionsOnlyAnExistingLeader(t *testing.T) {
 		require.GreaterOrEqual(t, i, 0, describe(list))
 		return list[i].Remedy
 	}
-	require.Contains(t, remedy(), "Do not restart the leader")
+	require.Contains(t, remedy(), "Do not restart any node")
 
 	c.n1.Role = adminapi.RoleFollower
-	require.NotContains(t, remedy(), "leader")
+	require.NotContains(t, remedy(), "restart")
 }
 
 // A leader that does not respond to the caller can still serve clients.
@@ -65,7 +65,7 @@ func TestZooKeeperOutageMentionsALeaderWithoutAStatus(t *testing.T) {
 		list := problem.Find(problem.Cluster{Nodes: nodes, ZooKeeperUnreachable: true}).Problems
 		i := slices.IndexFunc(list, func(p problem.Problem) bool { return p.Object == problem.OnZooKeeper })
 		require.GreaterOrEqual(t, i, 0, describe(list))
-		require.Contains(t, list[i].Remedy, "Do not restart the leader", "%d nodes without a status", silent)
+		require.Contains(t, list[i].Remedy, "Do not restart any node", "%d nodes without a status", silent)
 	}
 }
 
@@ -143,4 +143,23 @@ func TestStoppedNodeCountsTowardALostFailover(t *testing.T) {
 	nodes[4].Status = nil
 	nodes[4].Unreachable = adminapi.NodeNoSession
 	require.Contains(t, problem.Find(problem.Cluster{Nodes: nodes}).Reason, "failover is unavailable")
+}
+
+// A follower that starts without ZooKeeper cannot look up the leader's address.
+func TestRestartedFollowerNeedsZooKeeper(t *testing.T) {
+	for _, role := range []string{adminapi.RoleStarting, adminapi.RoleElecting} {
+		c := newCluster()
+		c.run(0, nil)
+		c.loseSync(0, adminapi.Follower{})
+		c.loseSync(1, adminapi.Follower{})
+		c.input.Nodes[1] = adminapi.NodeReport{Node: "n2", Unreachable: adminapi.NodePortClosed}
+		c.n1.ZooKeeper.Connected = false
+		c.n3.ZooKeeper.Connected = false
+		c.n3.Role = role
+		c.n3.Link = nil
+		list := problem.Find(c.input).Problems
+		require.Equal(t, problem.QuorumLost, list[0].Kind)
+		require.Equal(t, "Restore the connection from n3 to ZooKeeper, which has the leader's address.", list[0].Remedy)
+		require.NotContains(t, fmt.Sprint(list), "reason in the logs of n3")
+	}
 }
