@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"baton/node/adminapi"
+	"baton/node/listener"
 	"baton/repl/quorum"
 )
 
@@ -23,7 +24,7 @@ func (f *finder) findAvailability() Condition {
 	default:
 		unavailable = f.availabilityDuringElection()
 	}
-	if unavailable == "" && f.leaderIsPartitionedFromClients() {
+	if unavailable == "" && (f.leaderIsPartitionedFromClients() || f.leaderCertificateHasExpired()) {
 		return Stalled
 	}
 	return unavailable
@@ -35,6 +36,15 @@ func (f *finder) nodesAreUnknown() bool { return f.ZooKeeperUnreachable && len(f
 // leaderIsPartitionedFromClients reports whether the caller knows that the clients cannot reach the leader.
 func (f *finder) leaderIsPartitionedFromClients() bool {
 	return slices.Contains(f.PartitionedFromClients, f.leaderID())
+}
+
+// leaderCertificateHasExpired reports whether an expired certificate prevents new client connections.
+func (f *finder) leaderCertificateHasExpired() bool {
+	return slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool {
+		sec, left := f.certificateOf(n)
+		requiresTLS := sec.TLS && !slices.Contains(sec.Plain, listener.STOMP.String())
+		return n.Node == f.leaderID() && requiresTLS && left <= 0
+	})
 }
 
 // availabilityByLeader decides from the leader's own status.

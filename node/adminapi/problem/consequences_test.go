@@ -220,3 +220,27 @@ func TestOneEntryPerCause(t *testing.T) {
 		})
 	}
 }
+
+func TestExpiredCertificateOfTheLeaderIsAnOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(c *cluster)
+		want   problem.Condition
+	}{
+		"leader":                 {func(c *cluster) { expire(&c.input.Nodes[0], "leaf") }, problem.Stalled},
+		"issuer of the leader":   {func(c *cluster) { expire(&c.input.Nodes[0], "intermediate") }, problem.Stalled},
+		"follower":               {func(c *cluster) { expire(&c.input.Nodes[1], "leaf") }, problem.Degraded},
+		"reported by the leader": {func(c *cluster) { c.n1.Security = adminapi.Security{TLS: true, Expires: start} }, problem.Stalled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster()
+			c.n2.Link.Followers = []string{"n2", "n3"}
+			c.n3.Link.Followers = []string{"n2", "n3"}
+			c.run(0, nil)
+			test.change(c)
+			h := problem.Find(c.input)
+			require.Equal(t, test.want, h.Condition)
+			require.Contains(t, h.Reason, "expired")
+			require.Len(t, h.Problems, 1, describe(h.Problems))
+		})
+	}
+}

@@ -10,7 +10,8 @@ import (
 func (f *finder) checkClientPartition() {
 	leaderIsStalled := f.leader != nil && f.leader.State == adminapi.StateStalled
 	reportedByWitness := f.witness != nil && f.witness.Link.CannotServe != ""
-	if f.unavailable != Stalled || leaderIsStalled || reportedByWitness {
+	isUnexplained := f.unavailable == Stalled && !leaderIsStalled && !reportedByWitness
+	if !isUnexplained || !f.leaderIsPartitionedFromClients() {
 		return
 	}
 	leader := f.leaderID()

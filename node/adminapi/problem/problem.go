@@ -223,7 +223,7 @@ const (
 	Degraded     Condition = "degraded"  // a problem degrades the cluster
 	Promoting    Condition = "promoting" // a new leader is waiting for its quorum
 	Inquorate    Condition = "no quorum" // too few nodes are reachable, in sync or able to vote
-	Stalled      Condition = "stalled"   // the leader has a quorum, but confirms no send
+	Stalled      Condition = "stalled"   // the leader has a quorum, but confirms no send or accepts no client
 	Leaderless   Condition = "no leader" // no node leads, or the leader is halted or rebuilds its index
 	Undetermined Condition = "unknown"   // the caller cannot observe enough nodes
 )
