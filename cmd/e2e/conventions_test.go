@@ -76,7 +76,7 @@ func TestCommandConventions(t *testing.T) {
 		}{{"n\n", 1, 3}, {"\x03", 130, 3}, {"y\n", 0, 0}} {
 			prompt := openConsole(t, append([]string{"queue", "purge", "r"}, at...)...)
 			prompt.until("Continue?")
-			require.Contains(t, prompt.text(), `deletes 3 messages from "r"`)
+			require.Contains(t, prompt.screen(), `deletes 3 messages from "r"`)
 			prompt.typed(x.answer)
 			require.Equal(t, x.code, prompt.waitExit())
 			require.Equal(t, x.depth, depth("r"))

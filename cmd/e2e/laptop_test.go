@@ -101,10 +101,10 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 		console := onTerminal(t, t.TempDir(), exec.Command("sh", "-c", c.script+`; echo "exit code $?."`,
 			os.Getenv(builtAs), strconv.Itoa(clustertest.FreeBase(t)), taken[strings.LastIndex(taken, ":")+1:]))
 		require.Eventually(t, func() bool {
-			return strings.Contains(console.text(), "exit code ")
+			return strings.Contains(console.output(), "exit code ")
 		}, patience, 10*time.Millisecond, c.script)
-		require.Contains(t, console.text(), c.want)
-		require.Contains(t, console.text(), "exit code "+strconv.Itoa(c.code)+".")
+		require.Contains(t, console.output(), c.want)
+		require.Contains(t, console.output(), "exit code "+strconv.Itoa(c.code)+".")
 	}
 }
 

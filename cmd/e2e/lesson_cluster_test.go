@@ -13,13 +13,6 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// forget discards the output so far, so that until waits for text that is drawn later.
-func (c *console) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.out.Reset()
-}
-
 // A learner starts the first lesson from a demo, kills the leader from the action menu, starts again, and
 // leaves. Each run has a new cluster, and none outlives its lesson or the console.
 func TestLessonRunsOnItsOwnCluster(t *testing.T) {
@@ -57,27 +50,27 @@ func TestLessonRunsOnItsOwnCluster(t *testing.T) {
 	c.until("let A reach") // no node can be chosen until the previous step has ended
 	c.typed("xky")
 	c.until("You are about to kill")
-	c.until("A is gone, and", "a", "\r", "", "")
+	c.answer("a")
+	c.enter("kill n")
+	c.enter("continue")
+	c.until("A is gone, and")
 
-	c.forget()
 	c.typed("r")
 	c.until("let the producer send A")
 	require.Len(t, ownDirs(), 1)
 	require.NotEqual(t, first, ownDirs())
 
-	c.forget()
 	c.typed("e")
 	c.until("start the lesson on its own cluster")
 	requireNoOwnCluster()
 	c.typed("5")
 	c.until("kill n") // the failover of the demo
 
-	c.forget()
 	c.typed("7\r")
 	c.until("let the producer send A")
 	require.NoError(t, c.cmd.Process.Signal(syscall.SIGTERM))
 	require.Equal(t, 128+int(syscall.SIGTERM), c.waitExit())
-	require.Contains(t, c.text(), "failover 1 (kill n")
+	require.Contains(t, c.output(), "failover 1 (kill n")
 	requireNoOwnCluster()
 
 	report := baton(t, "", "recording", "report", recording).stdout

@@ -1,21 +1,14 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
-	"github.com/charmbracelet/x/ansi"
-	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
@@ -32,125 +25,43 @@ func startLessonArgs(t *testing.T, name string) []string {
 	return args
 }
 
-// console is a baton process on a pseudo-terminal.
-type console struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	tty  *os.File
-	done chan struct{}
-
-	mu  sync.Mutex
-	out bytes.Buffer
-}
-
-func openConsole(t *testing.T, args ...string) *console {
-	t.Helper()
-	return openConsoleIn(t, t.TempDir(), args...)
-}
-
-// openConsoleIn opens a console with the given state directory.
-func openConsoleIn(t *testing.T, state string, args ...string) *console {
-	t.Helper()
-	return onTerminal(t, state, command(args...))
-}
-
-// onTerminal starts a program on a new pseudo-terminal.
-func onTerminal(t *testing.T, state string, cmd *exec.Cmd) *console {
-	t.Helper()
-	c := &console{t: t, cmd: cmd, done: make(chan struct{})}
-	c.cmd.Env = append(cleanEnv(), "TERM=tmux-256color", "XDG_STATE_HOME="+state)
-	tty, err := pty.StartWithSize(c.cmd, &pty.Winsize{Rows: 40, Cols: 140})
-	require.NoError(t, err)
-	c.tty = tty
-	go func() { // exits when the program exits
-		defer close(c.done)
-		buf := make([]byte, 32<<10)
-		for {
-			n, err := tty.Read(buf)
-			c.mu.Lock()
-			c.out.Write(buf[:n])
-			c.mu.Unlock()
-			if err != nil {
-				return
-			}
-		}
-	}()
-	t.Cleanup(func() {
-		_ = c.cmd.Process.Kill()
-		<-c.done
-		tty.Close()
-	})
-	return c
-}
-
-// text returns all output so far, without escape sequences.
-func (c *console) text() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return ansi.Strip(c.out.String())
-}
-
-func (c *console) typed(keys string) {
-	_, err := io.WriteString(c.tty, keys)
-	require.NoError(c.t, err)
-}
-
-// until repeats the keys until text appears.
-func (c *console) until(text string, keys ...string) {
-	c.t.Helper()
-	tick := time.NewTicker(150 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(3 * patience)
-	for i := 0; !strings.Contains(c.text(), text); i++ {
-		select {
-		case <-tick.C:
-		case <-c.done:
-			c.t.Fatalf("the console left before it drew %q; last:\n%s", text, tail(c.text()))
-		case <-deadline:
-			c.t.Fatalf("never drawn: %q; last:\n%s", text, tail(c.text()))
-		}
-		if len(keys) > 0 {
-			c.typed(keys[i%len(keys)])
-		}
-	}
-}
-
-func tail(s string) string { return s[max(0, len(s)-6000):] }
-
-// waitExit waits for the program to exit and returns its exit code.
-func (c *console) waitExit() int {
-	<-c.done
-	_ = c.cmd.Wait() // the exit code reports any failure
-	return c.cmd.ProcessState.ExitCode()
-}
-
 // The lesson receives the actions of the command palette. TestAllLessonsPassInOneDemo covers the other lessons.
 func TestLessonFollowsTheConsolesActions(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := openConsole(t, startLessonArgs(t, "catch-up")...)
-	c.until("enter continue")
+	c.untilMatch(enterHint("continue"))
 	c.typed(":hold-consumers\r")
-	c.until("Waiting until the producers and consumers", "\r")
+	c.until("hold-consumers: done")
+	c.enter("continue")
+	c.until("Waiting until the producers and consumers")
 	c.typed(":poison\r")
 	c.until("The lesson has stopped")
 	c.typed("r")
-	c.until("Lesson complete", "", "", "a", "\r")
+	c.enter("continue")
+	c.answer("a")
+	c.enter("stop", "continue", "(re)?start", "continue")
+	c.until("Lesson complete")
 	c.until("The rule: The cluster confirms sends")
-	require.NotContains(t, c.text(), "The lesson failed")
+	require.NotContains(t, c.output(), "The lesson failed")
 	c.typed("qy")
-	require.Zero(t, c.waitExit(), tail(c.text()))
+	require.Zero(t, c.waitExit(), c.screen())
 }
 
 func TestOnCallInConsole(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := openConsole(t, append(startLessonArgs(t, "on-call"), "--seed", "5")...) // one follower loses ZooKeeper
-	c.until("Every wrong action", "\r", "")
+	c.enter("continue", "inject a hidden fault", "continue")
+	c.until("Every wrong action")
 	c.typed(":normal-load\r")
 	c.until("normal-load did not repair the fault")
-	c.until("The cluster has recovered", ":heal n1\r", ":heal n2\r", ":heal n3\r")
-	c.until("Lesson complete, but not passed", "b", "\r", "")
+	c.typed(":heal\r")
+	c.until("The cluster has recovered")
+	c.enter("continue")
+	c.answer("b")
+	c.enter("submit the report", "continue")
+	c.until("Lesson complete, but not passed")
 	c.typed("qy")
-	require.Zero(t, c.waitExit(), tail(c.text()))
+	require.Zero(t, c.waitExit(), c.screen())
 }
 
 // TestLessonsHeadless checks the JSON results of the lessons that have other steps without a learner.
@@ -276,8 +187,10 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 
 	c := openConsole(t, "recording", "play", file)
 	c.until("[recording]")
-	c.until("why is n", "2") // the election screen
-	c.until("1 of 1", "5")   // the failover screen
+	c.typed("2") // the election screen
+	c.until("why is n")
+	c.typed("5") // the failover screen
+	c.until("1 of 1")
 	c.typed("x")
 	c.until("this is a recording")
 	c.typed("q")

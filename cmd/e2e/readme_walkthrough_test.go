@@ -6,9 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
@@ -43,16 +41,11 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		"--election-timeout", silence.String())
 	c.until("to kill the leader")
 	for i, key := range keys {
-		from := len(c.text())
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
-		if !assert.Eventually(t, func() bool {
-			return regexp.MustCompile(brings[i]).MatchString(c.text()[from:])
-		}, patience, 100*time.Millisecond) {
-			t.Fatalf("%s does not bring %s; last:\n%s", key, brings[i], tail(c.text()))
-		}
+		c.untilMatch(brings[i])
 	}
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
-	if !regexp.MustCompile(`(?s)▏ +\d+%.*rejoined as a follower`).MatchString(c.text()) {
+	if !regexp.MustCompile(`(?s)▏ +\d+%.*rejoined as a follower`).MatchString(c.output()) {
 		c.typed("4") // the logs screen
 		c.until("catches up at full speed: the quorum needs this node")
 	}

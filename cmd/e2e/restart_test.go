@@ -82,11 +82,13 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	second, killed := settle()
 	require.NotEqual(t, first, second)
 	require.GreaterOrEqual(t, killed[first].StartedAt.Sub(before[first].Now), 5*time.Second)
-	c.until("kill "+first+" at ", "5")
+	c.until("HEALTHY") // a rolling restart is offered only for a healthy cluster
+	c.typed("5")
+	c.until("kill " + first + " at ")
 
-	c.typed("x")
-	c.until("type prod to confirm", "A")
-	c.typed("\x15prod\r") // ctrl+u removes repeated keys
+	c.typed("xA")
+	c.until("type prod to confirm")
+	c.typed("prod\r")
 	c.until("rolling-restart: done")
 	_, after := settle()
 	for id, s := range after {

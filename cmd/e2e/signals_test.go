@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -142,7 +141,7 @@ echo "left with $?"`
 	c.typed("\n")
 	c.typed("q") // a single key is enough
 	require.Zero(t, c.waitExit())
-	require.Contains(t, c.text(), "left with 0")
+	require.Contains(t, c.output(), "left with 0")
 }
 
 // awaitModes waits until the alternate screen and mouse reporting are both on or both off.
@@ -151,14 +150,7 @@ func (c *console) awaitModes(on bool) {
 	await(c.t, fmt.Sprintf("the console has the terminal: %v", on), func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		for _, mode := range []string{"1049", "1002"} {
-			lastSet := bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"h"))
-			lastReset := bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"l"))
-			if (lastSet > lastReset) != on {
-				return false
-			}
-		}
-		return true
+		return c.isModeSet("1049") == on && c.isModeSet("1002") == on
 	})
 }
 

@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -11,37 +9,15 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
-	"github.com/charmbracelet/x/ansi"
 	"github.com/stretchr/testify/require"
 	gossh "golang.org/x/crypto/ssh"
 
 	"baton/cmd/batontest"
 )
 
-// participant is a console session over SSH.
-type participant struct {
-	in io.Writer
-
-	mu  sync.Mutex
-	out bytes.Buffer
-}
-
-func (p *participant) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.Write(b)
-}
-
-func (p *participant) text() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return ansi.Strip(p.out.String())
-}
-
 // logIn opens a console over SSH.
-func logIn(address, user string) (*participant, *gossh.Client, error) {
+func logIn(address, user string) (*terminal, *gossh.Client, error) {
 	c, err := gossh.Dial("tcp", address, &gossh.ClientConfig{
 		User:            user,
 		HostKeyCallback: gossh.InsecureIgnoreHostKey(),
@@ -54,34 +30,47 @@ func logIn(address, user string) (*participant, *gossh.Client, error) {
 	if err != nil {
 		return nil, c, err
 	}
-	p := &participant{}
-	s.Stdout = p
-	p.in, err = s.StdinPipe()
+	display, err := s.StdoutPipe()
+	if err != nil {
+		return nil, c, err
+	}
+	keyboard, err := s.StdinPipe()
 	if err == nil {
-		err = s.RequestPty("xterm-256color", 40, 140, gossh.TerminalModes{})
+		err = s.RequestPty("xterm-256color", terminalRows, terminalColumns, gossh.TerminalModes{})
 	}
 	if err == nil {
 		err = s.Shell()
 	}
-	return p, c, err
+	return newTerminal(display, keyboard), c, err
 }
 
-// until repeats the keys in turn until text appears. It tolerates a busy machine.
-func (p *participant) until(text string, keys ...string) error {
-	tick := time.NewTicker(300 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.Now().Add(4 * patience)
-	for i := 0; !strings.Contains(p.text(), text); i++ {
-		if now := <-tick.C; now.After(deadline) {
-			return fmt.Errorf("never drawn: %q; last:\n%s", text, tail(p.text()))
-		}
-		if len(keys) > 0 {
-			if _, err := io.WriteString(p.in, keys[i%len(keys)]); err != nil {
-				return err
-			}
+// sshCommand matches the command with which a viewer connects, and captures its port.
+const sshCommand = `ssh -p (\d+) NAME@127.0.0.1`
+
+// logInViewer opens a viewer's console over SSH.
+func logInViewer(t *testing.T, port, user string) session {
+	t.Helper()
+	term, client, err := logIn("127.0.0.1:"+port, user)
+	require.NoError(t, err)
+	t.Cleanup(func() { client.Close() })
+	return session{term, t}
+}
+
+// killLeaderInFirstLesson starts the first lesson, which has its own cluster, and waits for the result of a kill.
+func killLeaderInFirstLesson(term *terminal) error {
+	for _, step := range []struct{ screen, keys string }{
+		{"HEALTHY", "7\r"},
+		{"kill a node at this step", "k"},
+		{question, "b"},
+		{enterHint("kill n"), "\r"},
+	} {
+		err := term.respond(step.screen, step.keys)
+		if err != nil {
+			return err
 		}
 	}
-	return nil
+	_, err := term.find("won because")
+	return err
 }
 
 // proportionalSetSize returns the proportional set size of a process and its descendants, in bytes.
@@ -134,19 +123,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 				t.Cleanup(func() { c.Close() })
 			}
 			if err == nil {
-				err = p.until("HEALTHY")
-			}
-			if err == nil {
-				_, err = io.WriteString(p.in, "7\r") // the first lesson, which has its own cluster
-			}
-			if err == nil {
-				err = p.until("kill a node at this step")
-			}
-			if err == nil {
-				_, err = io.WriteString(p.in, "k")
-			}
-			if err == nil {
-				err = p.until("won because", "b", "\r", "")
+				err = killLeaderInFirstLesson(p)
 			}
 			errs[i] = err
 		})
@@ -185,43 +162,33 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 func TestViewersVoteOverSSH(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := openConsole(t, append(startLessonArgs(t, "transfer"), "--serve", "127.0.0.1:0")...)
-	c.until("ssh -p ")
-	c.until("step 2 of 2", "\r", "", "") // this step asks a question
-	var port string
-	_, after, _ := strings.Cut(c.text(), "ssh -p ")
-	_, err := fmt.Sscanf(after, "%s NAME@127.0.0.1", &port)
-	require.NoError(t, err)
+	port := c.untilMatch(sshCommand)[1]
+	c.enter("continue")
+	c.until(question)
 
 	const tally = "audience votes:   a 1   b 2   c 0"
 	said := map[string]string{"ada": "b", "bob": "a", "eve": "b"}
-	people := map[string]*participant{}
+	people := map[string]session{}
 	for name := range said {
-		p, client, err := logIn("127.0.0.1:"+port, name)
-		require.NoError(t, err)
-		t.Cleanup(func() { client.Close() })
-		require.NoError(t, p.until("step 2 of 2", "7"))
-		people[name] = p
+		people[name] = logInViewer(t, port, name)
+		people[name].until(question)
 	}
 	c.until("3 viewers")
 	for name, choice := range said {
-		_, err := io.WriteString(people[name].in, choice)
-		require.NoError(t, err)
+		people[name].typed(choice)
 	}
 	c.until(tally)
-	again, client, err := logIn("127.0.0.1:"+port, "bob") // a second session changes bob's vote
-	require.NoError(t, err)
-	t.Cleanup(func() { client.Close() })
-	require.NoError(t, again.until("step 2 of 2", "7"))
-	_, err = io.WriteString(again.in, "c")
-	require.NoError(t, err)
+	again := logInViewer(t, port, "bob") // a second session changes bob's vote
+	again.until("step 2 of 2")
+	again.typed("c")
 	const changed = "audience votes:   a 0   b 2   c 1"
 	c.until(changed)
 	for name := range said {
-		require.NotContains(t, people[name].text(), "audience votes:   a", "nobody is told before")
+		require.NotContains(t, people[name].output(), "audience votes:   a", "nobody is told before")
 	}
 	c.typed("v")
 	for name := range said {
-		require.NoError(t, people[name].until(changed))
+		people[name].until(changed)
 	}
 }
 
@@ -232,22 +199,16 @@ func TestViewerSeesTheLessonsOwnCluster(t *testing.T) {
 	c := openConsole(t, append(startLessonArgs(t, "follow"), "--serve", "127.0.0.1:0")...)
 	c.until("let the producer send A") // enter has no effect until the step offers its action
 	c.typed("t")
-	c.until("ssh -p ")
-	var port string
-	_, after, _ := strings.Cut(c.text(), "ssh -p ")
-	_, err := fmt.Sscanf(after, "%s NAME@127.0.0.1", &port)
-	require.NoError(t, err)
-	p, client, err := logIn("127.0.0.1:"+port, "ada")
-	require.NoError(t, err)
-	t.Cleanup(func() { client.Close() })
+	p := logInViewer(t, c.untilMatch(sshCommand)[1], "ada")
 
 	c.typed("t\r")
-	require.NoError(t, p.until("A is on 1 of 3 disks"))
-	require.Contains(t, p.text(), "lesson's cluster")
+	p.until("A is on 1 of 3 disks")
+	p.until("lesson's cluster")
 	c.until("let A reach")
 	c.typed("k")
-	require.NoError(t, p.until("Vote recorded", "a"))
+	p.answer("a")
+	p.until("Vote recorded")
 	c.until("audience votes:   a 1")
 	c.typed("e")
-	require.NoError(t, p.until("baton  demo"))
+	p.until("baton  demo")
 }
