@@ -106,7 +106,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 		require.Contains(t, found.Text, "no other node has a copy")
 		health := findHealth(c)
 		require.Equal(t, problem.Degraded, health.Condition)
-		require.Contains(t, health.Problems[0].Remedy, "Restore a backup")
+		require.Contains(t, health.Problems[0].Remedy, "restore a backup")
 		others := c.Traffic("others")
 		others.Send(20)
 		others.ExactlyOnce()
