@@ -235,6 +235,19 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	require.EqualValues(t, 1, q.Depth)
 }
 
+// The space can run out at any of the small writes that open the index.
+func TestOpenWithLittleFreeSpace(t *testing.T) {
+	for free := int64(1); free < 300; free += 8 {
+		disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
+		cfg := store.Config{Dir: "/data", FS: disk, SegmentSize: 256 << 10}
+		require.NoError(t, openStore(t, cfg).Close())
+		disk.SetFree(free)
+		s, err := store.Open(cfg)
+		require.NoError(t, err, "%d free bytes", free)
+		require.NoError(t, s.Close())
+	}
+}
+
 // TestOpenLeavesReleasedReserveToIndex restarts a store that has released its index reserve. The log
 // must not allocate the remaining space, however long the rest of Open takes.
 func TestOpenLeavesReleasedReserveToIndex(t *testing.T) {

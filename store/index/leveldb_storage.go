@@ -33,8 +33,8 @@ type fileStorage struct {
 	readOnly       bool // goleveldb opens the database without writing
 	hiddenJournals int  // number of newest journals that List omits; see VerifyDir
 
-	// manifestFull records that a write to a manifest found the disk full. goleveldb returns that error
-	// only as text.
+	// manifestFull records that a write to a manifest or to CURRENT found the disk full. goleveldb
+	// returns that error only as text.
 	manifestFull atomic.Bool
 
 	mu      sync.Mutex
@@ -82,7 +82,11 @@ func parseFileName(name string) (storage.FileDesc, bool) {
 
 // SetMeta points CURRENT to a manifest.
 func (s *fileStorage) SetMeta(fd storage.FileDesc) error {
-	return vfs.WriteFile(s.fs, filepath.Join(s.dir, currentFile), []byte(fd.String()+"\n"))
+	err := vfs.WriteFile(s.fs, filepath.Join(s.dir, currentFile), []byte(fd.String()+"\n"))
+	if vfs.IsFull(err) {
+		s.manifestFull.Store(true)
+	}
+	return err
 }
 
 // GetMeta returns the manifest that CURRENT names.
