@@ -137,7 +137,7 @@ func (e *Evaluator) isIsolated(now time.Time, obs Observation) bool {
 	}
 	limit := e.timeout / 2
 	since := e.quorumLostAt
-	if obs.Confirmed.After(since) {
+	if !obs.Confirmed.Before(since) {
 		since = obs.Confirmed
 		limit += e.timeout // allow for the time between two probes
 	}

@@ -107,3 +107,12 @@ func TestIsolatedLeader(t *testing.T) {
 	// Then the leader also loses ZooKeeper.
 	require.Equal(t, 3*timeout/2, w.until(isolated, always(selfcheck.Observation{LacksQuorum: true, Confirmed: w.now})))
 }
+
+// The watchdog starts its first probe when it sees the quorum lost, so both times can be equal.
+func TestProbeAtTheTimeOfTheQuorumLossCounts(t *testing.T) {
+	e := selfcheck.New(timeout)
+	lost := time.Unix(1000, 0)
+	e.Evaluate(lost, selfcheck.Observation{LacksQuorum: true})
+	verdict := e.Evaluate(lost.Add(timeout/2), selfcheck.Observation{LacksQuorum: true, Confirmed: lost})
+	require.False(t, verdict.Isolated)
+}
