@@ -20,6 +20,10 @@ const (
 	frameKeep       = 64 << 10              // largest frame buffer that is reused, in bytes
 	grantedMin      = 10 * time.Millisecond // shortest session timeout that a server may grant
 
+	// dialMax limits one connection attempt. It replaces go-zookeeper's limit of 1 s, within which a
+	// server behind a slow link could never be reached.
+	dialMax = 2 * time.Second
+
 	// Layout of a frame, in bytes.
 	lengthSize    = 4 // size of the length prefix
 	xidAt         = 4 // offset of the xid in a request and in a reply
@@ -39,7 +43,7 @@ const (
 // during the call.
 // It waits for the backoff delay, resolves the server, and returns a link. A failure is recorded in the
 // state of the client. The time limit is short while other servers are untried.
-func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
+func (s *Session) dial(network, server string, _ time.Duration) (net.Conn, error) {
 	if delay := s.client.selector.backoff(); delay > 0 {
 		select {
 		case <-s.ctx.Done():
@@ -50,7 +54,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 		return nil, ErrClosed
 	}
 
-	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
+	ctx, cancel := context.WithTimeout(s.ctx, min(dialMax, s.handshakeTimeout()))
 	defer cancel()
 	if s.client.selector.hasUntriedServers() {
 		var cancelFirst context.CancelFunc
