@@ -15,6 +15,9 @@
 // (last epoch, position) is written as the leader of E+1. Reachability, weight and join order break
 // ties, in that order.
 //
+// An election that finds no quorum within two election timeouts is replaced by the next one. That limit
+// grows with each further election, up to ten election timeouts, until a leader serves.
+//
 // # Safety
 //
 // A committed record was durable on a quorum of voters. None of them had sealed a higher epoch when

@@ -10,6 +10,14 @@ import (
 	"baton/store/record"
 )
 
+const (
+	// attemptGrowth is the factor by which a failed election extends the limits of the next one. Each
+	// failed election costs several ZooKeeper requests, so doubling would be too slow.
+	attemptGrowth = 4
+	// maxAttemptTimeouts caps these limits, in election timeouts.
+	maxAttemptTimeouts = 10
+)
+
 // Config configures an [Elector] or a [Loop].
 type Config struct {
 	// ElectionTimeout is how long an elected node may take to publish its address. It is also how
@@ -47,6 +55,9 @@ type Elector struct {
 	suspectReason       string
 	decided             decision
 	sawMembershipChange bool // a completed or pending membership change was observed
+
+	epoch    record.Epoch // epoch in the latest view
+	attempts int          // epochs that were observed since a leader last served
 
 	hasView        bool   // at least one view was observed
 	reads          uint64 // identifies the current ZooKeeper connection
@@ -107,6 +118,7 @@ func (e *Elector) nextStep(v View, s Self) Step {
 	}
 
 	e.observeBallot(v)
+	e.countAttempts(v, s)
 	if c.MembershipVersion > 0 || len(c.Target) > 0 {
 		e.sawMembershipChange = true
 	}
@@ -144,6 +156,29 @@ func (e *Elector) observeBallot(v View) {
 	} else if v.Cluster.Ballot != e.initialBallot {
 		e.observedBallot = v.Cluster.Ballot
 	}
+}
+
+// countAttempts counts the elections that have started since this node last saw a leader serve.
+func (e *Elector) countAttempts(v View, s Self) {
+	if v.Cluster.Epoch != e.epoch {
+		e.epoch = v.Cluster.Epoch
+		e.attempts++
+	}
+	leads := s.Leading == e.epoch && s.Ready
+	follows := s.Following == e.epoch && s.LinkUp
+	if leads || follows {
+		e.attempts = 0
+	}
+}
+
+// attemptLimit returns how long a phase of the current election may take before another election replaces
+// it. The first election gets the given number of election timeouts. The limit grows after each election
+// without a serving leader, because every phase waits for ZooKeeper, which may be slow.
+func (e *Elector) attemptLimit(timeouts int) time.Duration {
+	for i := 1; i < e.attempts && timeouts < maxAttemptTimeouts; i++ {
+		timeouts = min(timeouts*attemptGrowth, maxAttemptTimeouts)
+	}
+	return time.Duration(timeouts) * e.cfg.ElectionTimeout
 }
 
 // stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
@@ -220,7 +255,7 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 	}
 
 	// heldFor starts a timer, so call it only where its result is needed.
-	timedOut := func() bool { return e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) }
+	timedOut := func() bool { return e.heldFor("sealing", timerKey(v), e.attemptLimit(2)) }
 	lacksOutgoingQuorum := quorumOf(c.configuration(), sealed) && !hasQuorum
 	if lacksOutgoingQuorum && !timedOut() {
 		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
@@ -295,7 +330,7 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 	// Only a node that saw the election start may record the result, and the nodes take turns.
 	sawStart := e.observedBallot != "" && e.observedBallot == c.Ballot
 	if !sawStart {
-		if !timedOut("unwatched") {
+		if !e.heldFor("unwatched", timerKey(v), e.attemptLimit(1)) {
 			return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election",
 				c.Epoch)
 		}
@@ -449,7 +484,7 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 		return c.Leader + " has resigned"
 	}
 	startedLeading := leader.Address != ""
-	if !startedLeading && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout) {
+	if !startedLeading && e.heldFor("address", timerKey(v), e.attemptLimit(1)) {
 		return c.Leader + " did not start leading in time"
 	}
 	return ""

@@ -707,6 +707,30 @@ func TestStuckElectionStartsNextEpoch(t *testing.T) {
 	t.Fatal("no further election was begun")
 }
 
+func TestElectionLimitGrowsUntilALeaderServes(t *testing.T) {
+	e := election.New(election.Config{ElectionTimeout: time.Second})
+	limitOf := func(epoch record.Epoch) time.Duration {
+		v := threeMemberView(sealing("n2"), func(v *election.View) {
+			v.Cluster.Epoch = epoch
+			v.Members[1].Sealed = epoch
+		})
+		s := self("n2", func(s *election.Self) {
+			s.Sealed = epoch
+			s.SealedHere = epoch
+			s.SealedFor = v.Cluster.Ballot
+		})
+		return e.Decide(t0, v, s).Wake
+	}
+	require.Equal(t, 2*time.Second, limitOf(6))
+	require.Equal(t, 8*time.Second, limitOf(7))
+	require.Equal(t, 10*time.Second, limitOf(8))
+	require.Equal(t, 10*time.Second, limitOf(9))
+
+	served := threeMemberView(func(v *election.View) { v.Cluster.Epoch = 9 })
+	e.Decide(t0, served, self("n2", func(s *election.Self) { s.Sealed, s.Following = 9, 9 }))
+	require.Equal(t, 2*time.Second, limitOf(10))
+}
+
 // Ineligible nodes stay ineligible in the next epoch, so retries must be delayed.
 func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
