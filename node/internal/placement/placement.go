@@ -20,6 +20,9 @@ import (
 const (
 	placementInterval = time.Second     // period of the placement check
 	placementTimeout  = 5 * time.Second // timeout of the leadership transfer
+	// minServingTime is how long a leader serves before it transfers leadership. A transfer is another
+	// election, which would extend the outage of the failover if ZooKeeper is slow.
+	minServingTime = 10 * time.Second
 )
 
 // Placer places one leadership.
@@ -47,6 +50,7 @@ func (p Placer) Run(ctx context.Context) {
 	}
 	keepLeadership := p.ViaTransfer
 	var checkedAt uint64 // value of snap.Reads at the last completed check
+	var served time.Duration
 	for sleep.UntilTick(ctx, placementInterval) {
 		if p.AfterStall() {
 			return
@@ -55,6 +59,7 @@ func (p Placer) Run(ctx context.Context) {
 		if !p.IsServing() || !snap.Connected {
 			continue
 		}
+		served += placementInterval
 		alreadyChecked := snap.Reads == checkedAt
 		if alreadyChecked {
 			continue // a ZooKeeper election would have incremented snap.Reads
@@ -67,7 +72,7 @@ func (p Placer) Run(ctx context.Context) {
 				checkedAt = snap.Reads
 				continue
 			}
-			if to == "" {
+			if to == "" || served <= minServingTime {
 				continue
 			}
 			transferred := p.transferAway(ctx, to)
