@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"baton/node/adminapi"
@@ -44,6 +45,7 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
 			s.reason = "waiting for the elected leader to take over"
 		}
+		s.reason += r.describeSlowZooKeeper()
 		isCandidate := r.Self.SealedHere != 0
 		if isCandidate {
 			s.state = adminapi.StateSealed
@@ -57,6 +59,16 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		s.reason = problem
 	}
 	return s
+}
+
+// describeSlowZooKeeper returns a suffix for the reason of a node that waits for an election. It is empty
+// unless ZooKeeper is slow enough to delay the election, which needs several requests in sequence.
+func (r *role) describeSlowZooKeeper() string {
+	took := r.n.group.WriteTime()
+	if took < r.n.cfg.ElectionTimeout/4 {
+		return ""
+	}
+	return fmt.Sprintf("; ZooKeeper is slow: its last write took %d ms", took.Milliseconds())
 }
 
 // describeZooKeeperProblem returns why the node cannot use ZooKeeper, or "".

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"baton/zkclient"
 )
@@ -16,6 +18,8 @@ type Group struct {
 	*Observer
 
 	wake chan struct{} // wakes the goroutine that maintains the member znode; capacity 1
+
+	writeTime atomic.Int64 // see WriteTime
 
 	appliedACL zkclient.ACL // result of the last complete RestrictACLs call
 
@@ -52,6 +56,9 @@ func (g *Group) Join(data MemberData) {
 func (g *Group) Publish(data MemberData) {
 	g.setDesired(data, false)
 }
+
+// WriteTime returns how long ZooKeeper took for the latest successful update of this member's znode, or 0.
+func (g *Group) WriteTime() time.Duration { return time.Duration(g.writeTime.Load()) }
 
 // setDesired stores the data for the member znode and wakes the keeper. If join is false, the process
 // stays in or out of the group as before.

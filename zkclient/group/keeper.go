@@ -378,6 +378,7 @@ func (k *keeper) warnIfWorldWritable() {
 // writeZnode replaces the data of the member znode. After a conflict, it reloads the znode, and
 // reconcile tries again.
 func (k *keeper) writeZnode(data []byte) error {
+	began := time.Now()
 	stat, err := k.s.Set(k.g.ctx, k.path(), data, k.version)
 	switch {
 	case errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion):
@@ -389,6 +390,7 @@ func (k *keeper) writeZnode(data []byte) error {
 	case err != nil:
 		return err
 	}
+	k.g.writeTime.Store(int64(time.Since(began)))
 	k.setContent(data, stat.Version)
 	return nil
 }
