@@ -35,6 +35,7 @@ func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 	const noHeartBeats = -1
 	c, err := client.Connect(ctx, client.Config{
 		Addresses:             w.addresses,
+		Dial:                  w.dialer,
 		ClientID:              clientID,
 		HeartBeat:             noHeartBeats,
 		ReceiptTimeout:        receiptTimeout,

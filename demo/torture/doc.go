@@ -13,6 +13,8 @@
 // Plans include storage faults. A round skips a storage fault that would exceed the fault model
 // (see faultBudget), so the injected faults also depend on how fast the nodes repair themselves.
 //
+// TestRandomCluster runs the same clients, plans and checker against complete nodes in virtual time.
+//
 // A round has one goroutine per producer, per consumer and per connection, and one that reads the
 // log. All of them exit with the round.
 package torture

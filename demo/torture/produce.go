@@ -190,7 +190,7 @@ func (p *producer) addPayload(d *draft) {
 		if slices.ContainsFunc(d.m.To, keptUntilDrain) {
 			limit = 3 * segmentSize // compaction starts only if most of the log is obsolete
 		}
-		size = p.rng.IntN(limit)
+		size = p.rng.IntN(limit) >> p.w.sizeShift
 		d.m.About = fmt.Sprintf("%d bytes", size)
 	}
 	d.body = make([]byte, size)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -71,6 +72,8 @@ const policies = `destinations:
 type workers struct {
 	rec       *recorder
 	addresses []string
+	dialer    func(ctx context.Context, network, address string) (net.Conn, error) // nil selects the default
+	sizeShift uint                                                                 // divides the sizes of large bodies by 1<<sizeShift
 	dedup     *dedupBudget
 	rng       *rand.Rand // seeds the generators of the individual workers
 
@@ -170,7 +173,7 @@ func (w *workers) startProducers(loadCtx, retryCtx context.Context, rate float64
 	// The ordered messages fill about two segments per second and are consumed soon. The log is
 	// therefore sparse, and compaction runs throughout the round.
 	bytesPerInterval := int(2 * segmentSize * interval.Seconds())
-	body := make([]byte, min(segmentSize, bytesPerInterval))
+	body := make([]byte, min(segmentSize, bytesPerInterval)>>w.sizeShift)
 	nextOrdered := func() draft {
 		return draft{m: &history.Message{To: []string{orderedQueue}}, body: body, dedup: true}
 	}
