@@ -126,7 +126,8 @@ func (c *virtualCluster) beforeDiskCall(p *virtualProcess, op vfs.Op) {
 		(*f)()
 	}
 	syncsLog := op.Kind == vfs.OpSync && filepath.Base(filepath.Dir(op.Name)) == "log"
-	if syncsLog && rand.IntN(20) == 0 {
+	isSlowMoment := time.Now().UnixNano()%17 == 0 // the same for all nodes, so that several syncs are delayed together
+	if syncsLog && isSlowMoment && rand.IntN(3) > 0 {
 		for range 100 {
 			runtime.Gosched()
 		}
