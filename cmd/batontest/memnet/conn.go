@@ -25,11 +25,12 @@ type Conn struct {
 	peer    *Conn
 	changed *sync.Cond // signaled when a blocked Read or Write may continue
 
-	inFlight []segment    // sent by the peer, in order
-	received bytes.Buffer // arrived but not read
-	room     int          // number of bytes that the peer may still send
-	atEOF    bool         // a FIN has arrived
-	isReset  bool         // a RST has arrived
+	inFlight   []segment    // sent by the peer, in order
+	received   bytes.Buffer // arrived but not read
+	room       int          // number of bytes that the peer may still send
+	unbuffered bool         // only a Read in progress provides room
+	atEOF      bool         // a FIN has arrived
+	isReset    bool         // a RST has arrived
 
 	writing          bool // a Write is in progress
 	sentFIN, sentRST bool
@@ -43,6 +44,11 @@ type Conn struct {
 func (c *Conn) Read(p []byte) (int, error) {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
+	if c.unbuffered {
+		c.room = len(p)
+		c.peer.changed.Broadcast()
+		defer func() { c.room = 0 }()
+	}
 	for {
 		err := c.begin(&c.readDeadline)
 		switch {
@@ -80,7 +86,7 @@ func (c *Conn) Write(p []byte) (written int, err error) {
 		switch {
 		case err != nil:
 			return written, c.opError("write", err)
-		case c.sentFIN || (c.isReset && c.atEOF):
+		case c.sentFIN || (c.isReset && c.atEOF) || (c.unbuffered && c.peer.closed):
 			return written, c.opError("write", syscall.EPIPE)
 		case c.isReset:
 			return written, c.opError("write", syscall.ECONNRESET)

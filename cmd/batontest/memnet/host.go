@@ -147,7 +147,7 @@ func (h *Host) connect(to netip.AddrPort) (*Conn, error) {
 
 func (h *Host) newConn(address netip.AddrPort) *Conn {
 	n := h.network
-	c := &Conn{host: h, address: address, changed: sync.NewCond(&n.mu), room: n.bufferSize}
+	c := &Conn{host: h, address: address, changed: sync.NewCond(&n.mu), room: n.bufferSize, unbuffered: n.bufferSize == 0}
 	n.conns[c] = struct{}{}
 	return c
 }

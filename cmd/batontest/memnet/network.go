@@ -75,7 +75,7 @@ func (n *Network) Reset(a, b string) {
 }
 
 // SetBufferSize sets how many unread bytes one direction of a connection holds before Write blocks.
-// It applies to later connections. size must be positive.
+// It applies to later connections. With size 0, Write blocks until the peer reads, as with [net.Pipe].
 func (n *Network) SetBufferSize(size int) {
 	n.change(func() { n.bufferSize = size })
 }
