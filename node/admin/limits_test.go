@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -16,40 +15,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/admin"
 	"baton/node/admin/events"
 	"baton/node/adminapi"
 )
 
-// pipeListener accepts in-memory connections, which work with a fake clock. They have no buffer.
-type pipeListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-	open   atomic.Int64 // connections that the server has accepted and not closed
+// countingListener counts the open connections of a server.
+type countingListener struct {
+	net.Listener
+	open atomic.Int64 // connections that the server has accepted and not closed
 }
 
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		l.open.Add(1)
-		return &countedConn{Conn: c, open: &l.open}, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
+func (l *countingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
-}
-
-func (l *pipeListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
-
-func (l *pipeListener) dial(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	l.conns <- server
-	return client, nil
+	l.open.Add(1)
+	return &countedConn{Conn: c, open: &l.open}, nil
 }
 
 type countedConn struct {
@@ -64,19 +48,20 @@ func (c *countedConn) Close() error {
 }
 
 // send opens a connection, writes text and never reads.
-func (l *pipeListener) send(t *testing.T, text string) {
-	c, _ := l.dial(t.Context(), "", "")
+func (l *countingListener) send(t *testing.T, text string) {
+	c, err := memnet.Dial(t, l.Addr().String())
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	go io.WriteString(c, text)
 	synctest.Wait()
 }
 
 // get requests a path on a new connection. The token may be empty.
-func (l *pipeListener) get(t *testing.T, path, token string) (status int, body string) {
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil)
+func (l *countingListener) get(t *testing.T, path, token string) (status int, body string) {
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+l.Addr().String()+path, nil)
 	require.NoError(t, err)
 	r.Header.Set("Authorization", "Bearer "+token)
-	transport := &http.Transport{DialContext: l.dial, DisableKeepAlives: true, DisableCompression: true}
+	transport := &http.Transport{DialContext: memnet.For(t).Dial, DisableKeepAlives: true, DisableCompression: true}
 	resp, err := transport.RoundTrip(r)
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -95,8 +80,9 @@ func (r *queueReporter) Queues() []adminapi.Queue { return r.queues() }
 
 const testToken = "s3cret"
 
-func startOnPipes(t *testing.T, queues func() []adminapi.Queue) *pipeListener {
-	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+func startUnbuffered(t *testing.T, queues func() []adminapi.Queue) *countingListener {
+	memnet.NetworkOf(t).SetBufferSize(0)
+	l := &countingListener{Listener: memnet.Listen(t)}
 	s := admin.Start(admin.Config{
 		Listener: l,
 		Reporter: &queueReporter{queues: queues},
@@ -127,8 +113,8 @@ func noQueues() []adminapi.Queue { return nil }
 func TestUnfinishedRequestsTimeOut(t *testing.T) {
 	for name, text := range unfinishedRequests {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := startOnPipes(t, noQueues)
+			memnet.Test(t, func(t *testing.T) {
+				l := startUnbuffered(t, noQueues)
 				l.send(t, text)
 				batontest.AdvanceClock(70 * time.Second)
 				require.Zero(t, l.open.Load())
@@ -140,8 +126,8 @@ func TestUnfinishedRequestsTimeOut(t *testing.T) {
 func TestUnfinishedRequestsLockOutNobody(t *testing.T) {
 	for name, text := range unfinishedRequests {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := startOnPipes(t, noQueues)
+			memnet.Test(t, func(t *testing.T) {
+				l := startUnbuffered(t, noQueues)
 				began := time.Now()
 				for range 600 {
 					l.send(t, text)
@@ -159,9 +145,9 @@ func TestUnfinishedRequestsLockOutNobody(t *testing.T) {
 }
 
 func TestStuckListDelaysOnlyTheSameListOfTheSameRank(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
-		l := startOnPipes(t, func() []adminapi.Queue {
+		l := startUnbuffered(t, func() []adminapi.Queue {
 			if calls.Add(1) == 1 {
 				<-t.Context().Done()
 			}
@@ -189,8 +175,8 @@ func queuesOfSize(mebibytes int) func() []adminapi.Queue {
 }
 
 func TestUnreadResponsesShareABudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := startOnPipes(t, queuesOfSize(50))
+	memnet.Test(t, func(t *testing.T) {
+		l := startUnbuffered(t, queuesOfSize(50))
 		for range 4 {
 			l.send(t, listQueues)
 			batontest.AdvanceClock(time.Millisecond) // the oldest response is evicted
@@ -200,8 +186,8 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 }
 
 func TestOnlyAnOperatorGetsAResponseAboveTheBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := startOnPipes(t, queuesOfSize(129))
+	memnet.Test(t, func(t *testing.T) {
+		l := startUnbuffered(t, queuesOfSize(129))
 		status, body := l.get(t, "/v1/queues", "")
 		require.Equal(t, http.StatusServiceUnavailable, status)
 		require.Contains(t, body, "128MiB")
@@ -211,9 +197,9 @@ func TestOnlyAnOperatorGetsAResponseAboveTheBudget(t *testing.T) {
 }
 
 func TestUnfinishedBodiesShareABudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const size = 1 << 20
-		l := startOnPipes(t, noQueues)
+		l := startUnbuffered(t, noQueues)
 		header := fmt.Sprintf("POST /api/jolokia HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", size)
 		text := header + strings.Repeat(" ", size-1)
 		for range 150 {
