@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
@@ -28,20 +29,22 @@ func newClusterWithoutLogins(t *testing.T) *tenants {
 }
 
 func TestUserIDIsKeptWithoutLogins(t *testing.T) {
-	withoutUsersFile := newTenants(t)
-	withoutUsersFile.failOver(nil)
-	for _, c := range []*tenants{withoutUsersFile, newClusterWithoutLogins(t)} {
-		producer := c.login("placeholder", "ID:producer")
-		asProperty := producer.message(queue("q"), "property")
-		asProperty.Properties = primitive.AppendMapUTF8(nil, primitive.Map{{Name: "JMSXUserID", Value: "ann"}})
-		producer.mustRequest(asProperty)
-		asField := producer.message(queue("q"), "field")
-		asField.UserID = "ann"
-		producer.mustRequest(asField)
+	memnet.Test(t, func(t *testing.T) {
+		withoutUsersFile := newTenants(t)
+		withoutUsersFile.failOver(nil)
+		for _, c := range []*tenants{withoutUsersFile, newClusterWithoutLogins(t)} {
+			producer := c.login("placeholder", "ID:producer")
+			asProperty := producer.message(queue("q"), "property")
+			asProperty.Properties = primitive.AppendMapUTF8(nil, primitive.Map{{Name: "JMSXUserID", Value: "ann"}})
+			producer.mustRequest(asProperty)
+			asField := producer.message(queue("q"), "field")
+			asField.UserID = "ann"
+			producer.mustRequest(asField)
 
-		consumer := producer.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "JMSXUserID = 'ann'" })
-		got := consumer.want("property", "field")
-		require.Equal(t, asProperty.Properties, got[0].Message.Properties)
-		require.Equal(t, "ann", got[1].Message.UserID)
-	}
+			consumer := producer.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "JMSXUserID = 'ann'" })
+			got := consumer.want("property", "field")
+			require.Equal(t, asProperty.Properties, got[0].Message.Properties)
+			require.Equal(t, "ann", got[1].Message.UserID)
+		}
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/zlib"
 	"encoding/hex"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -41,7 +41,7 @@ func serveBoth(t *testing.T, bodyMax int64) *mixedServer {
 }
 
 func (s *mixedServer) dialSTOMP(headers ...string) *stomptest.Conn {
-	nc, err := net.Dial("tcp", s.stomp)
+	nc, err := memnet.Dial(s.t, s.stomp)
 	require.NoError(s.t, err)
 	s.t.Cleanup(func() { nc.Close() })
 	c := stomptest.NewConn(nc)
@@ -121,7 +121,7 @@ var plainBodies = map[string]string{
 
 func forEachBody(t *testing.T, test func(*testing.T, *mixedServer, body)) {
 	for _, b := range append(javaBodies(t), otherBodies...) {
-		t.Run(b.name+"/compressed="+strconv.FormatBool(b.compressed), func(t *testing.T) {
+		memnet.Run(t, b.name+"/compressed="+strconv.FormatBool(b.compressed), func(t *testing.T) {
 			test(t, serveBoth(t, 0), b)
 		})
 	}
@@ -202,9 +202,12 @@ func deflate(prefix, data []byte) []byte {
 }
 
 func TestDecompressionIsLimitedByMaxBody(t *testing.T) {
-	s := serveBoth(t, 17<<20)
-	body{"", openwire.ActiveMQBytesMessage, true, deflate([]byte{1, 0, 0, 1}, make([]byte, 18<<20))}.sendTo(dial(t, s.openwire, nil), "q")
-	require.Equal(t, 16<<20+1, len(receiveSTOMP(t, s.dialSTOMP(), "q").Body))
+	memnet.Test(t, func(t *testing.T) {
+		s := serveBoth(t, 17<<20)
+		compressed := deflate([]byte{1, 0, 0, 1}, make([]byte, 18<<20))
+		body{"", openwire.ActiveMQBytesMessage, true, compressed}.sendTo(dial(t, s.openwire, nil), "q")
+		require.Equal(t, 16<<20+1, len(receiveSTOMP(t, s.dialSTOMP(), "q").Body))
+	})
 }
 
 func TestUnreadableBodiesAreMarked(t *testing.T) {
@@ -217,7 +220,7 @@ func TestUnreadableBodiesAreMarked(t *testing.T) {
 		{"not compressed", openwire.ActiveMQTextMessage, true, content("x")},
 		{"malformed map", openwire.ActiveMQMapMessage, false, []byte{0, 0, 0, 9}},
 	} {
-		t.Run(b.name, func(t *testing.T) {
+		memnet.Run(t, b.name, func(t *testing.T) {
 			s := serveBoth(t, bodyMax)
 			b.sendTo(dial(t, s.openwire, nil), "a,b")
 			f := receiveSTOMP(t, s.dialSTOMP(), "a")
@@ -230,18 +233,20 @@ func TestUnreadableBodiesAreMarked(t *testing.T) {
 
 // A text that leaves over STOMP and returns, as with "baton queue forward", keeps its encoding.
 func TestTextSurvivesSTOMP(t *testing.T) {
-	s := serveBoth(t, 0)
-	co := dial(t, s.openwire, nil).consume(queue("q"), nil)
-	producer := s.dialSTOMP()
-	for _, b := range javaBodies(t) {
-		if b.kind != openwire.ActiveMQTextMessage || b.compressed || len(b.content) == 0 {
-			continue
+	memnet.Test(t, func(t *testing.T) {
+		s := serveBoth(t, 0)
+		co := dial(t, s.openwire, nil).consume(queue("q"), nil)
+		producer := s.dialSTOMP()
+		for _, b := range javaBodies(t) {
+			if b.kind != openwire.ActiveMQTextMessage || b.compressed || len(b.content) == 0 {
+				continue
+			}
+			for _, text := range []string{plainBodies[b.name], string(b.content[4:])} { // ActiveMQ sends the second form to STOMP consumers
+				require.NoError(t, producer.Request(stomp.CmdSend, text, "destination:/queue/q", "amq-msg-type:text",
+					"content-length:"+strconv.Itoa(len(text))))
+				m := co.dispatched().Message
+				require.Equal(t, []any{b.kind, b.content}, []any{m.Kind, m.Content}, b.name)
+			}
 		}
-		for _, text := range []string{plainBodies[b.name], string(b.content[4:])} { // ActiveMQ sends the second form to STOMP consumers
-			require.NoError(t, producer.Request(stomp.CmdSend, text, "destination:/queue/q", "amq-msg-type:text",
-				"content-length:"+strconv.Itoa(len(text))))
-			m := co.dispatched().Message
-			require.Equal(t, []any{b.kind, b.content}, []any{m.Kind, m.Content}, b.name)
-		}
-	}
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
@@ -18,14 +19,13 @@ import (
 	"baton/node/protocol/openwireserver"
 )
 
-// patience bounds every wait. It is long because the machine may be busy.
+// patience bounds every wait.
 const patience = time.Minute
 
 // serve serves log until the end of the test and returns the address.
 func serve(t testing.TB, log *brokertest.Log, change ...func(*connector.Config, *connector.Listener)) (*connector.Server, string) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	ln := memnet.Listen(t)
 	cfg := connector.Config{}
 	l := &connector.Listener{Listener: ln, Protocol: openwireserver.New(openwireserver.Config{BrokerID: "prod"})}
 	for _, f := range change {
@@ -57,7 +57,7 @@ var connections atomic.Int64
 // dialRaw connects without sending anything.
 func dialRaw(t testing.TB, address string) *client {
 	t.Helper()
-	nc, err := net.Dial("tcp", address)
+	nc, err := memnet.Dial(t, address)
 	require.NoError(t, err)
 	return newClient(t, nc)
 }
@@ -88,30 +88,17 @@ func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *
 	return c
 }
 
-// dialInBubble starts a server in the current synctest bubble and connects to it.
-func dialInBubble(t testing.TB) *client {
+// serveAndDial starts a server and connects to it without a client ID.
+func serveAndDial(t testing.TB) (*connector.Server, *client) {
 	t.Helper()
-	_, c := serveInBubble(t)
-	return c
-}
-
-// serveInBubble is like dialInBubble, but also returns the server.
-func serveInBubble(t testing.TB) (*connector.Server, *client) {
-	t.Helper()
-	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	s, _ := serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) {
-		x.Listener.Close()
-		x.Listener = l
-	})
-	own, other := net.Pipe()
-	l.conns <- other
-	c := newClient(t, own)
+	s, address := serve(t, brokertest.NewLog())
+	c := dialRaw(t, address)
 	c.negotiateWireFormat("5.17.2")
 	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 	return s, c
 }
 
-// wantNoFrames verifies that the idle server has sent nothing. It needs a synctest bubble.
+// wantNoFrames verifies that the idle server has sent nothing.
 func (c *client) wantNoFrames() {
 	c.t.Helper()
 	synctest.Wait()

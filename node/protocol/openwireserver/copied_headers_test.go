@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
@@ -134,7 +135,7 @@ func (x *copyTest) copyOverJMS(copies int, delayed bool) (id string) {
 func TestCopiedHeadersAreHarmless(t *testing.T) {
 	seed := batontest.Seed(t)
 	for round := range uint64(40) {
-		t.Run(fmt.Sprint(round), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			x := &copyTest{serveBoth(t, 0), rand.New(rand.NewPCG(seed, round))}
 			x.produce()
 			seen := map[string]bool{}

@@ -3,12 +3,12 @@ package openwireserver_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -37,56 +37,60 @@ func finish(c *client, id openwire.TransactionID, operation int8) openwire.Comma
 }
 
 func TestTransactions(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	c.send(queue("in"), "1", "2", "3")
-	co := c.consume(queue("in"), nil)
-	got := co.want("1", "2", "3")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.send(queue("in"), "1", "2", "3")
+		co := c.consume(queue("in"), nil)
+		got := co.want("1", "2", "3")
 
-	for _, operation := range []int8{rollback, onePhase} {
-		tx := begin(c, int64(operation))
-		m := c.message(queue("out"), "answer")
-		m.TransactionID = tx
-		c.write(m)
-		co.ack(standard, got[0], got[2], func(a *openwire.MessageAck) { a.TransactionID = tx })
-		require.Equal(t, 3, log.Depth("in"))
-		require.IsType(t, &openwire.Response{}, finish(c, tx, operation))
-	}
-	require.Zero(t, log.Depth("in"))
-	require.Equal(t, 1, log.Depth("out"), "that of the commit")
-	require.Empty(t, c.early, "what was rolled back stays with the client, which delivers it again by itself")
+		for _, operation := range []int8{rollback, onePhase} {
+			tx := begin(c, int64(operation))
+			m := c.message(queue("out"), "answer")
+			m.TransactionID = tx
+			c.write(m)
+			co.ack(standard, got[0], got[2], func(a *openwire.MessageAck) { a.TransactionID = tx })
+			require.Equal(t, 3, log.Depth("in"))
+			require.IsType(t, &openwire.Response{}, finish(c, tx, operation))
+		}
+		require.Zero(t, log.Depth("in"))
+		require.Equal(t, 1, log.Depth("out"), "that of the commit")
+		require.Empty(t, c.early, "what was rolled back stays with the client, which delivers it again by itself")
 
-	c.wantException("JMSException", &openwire.TransactionInfo{
-		TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id},
-		Operation:     onePhase,
+		c.wantException("JMSException", &openwire.TransactionInfo{
+			TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id},
+			Operation:     onePhase,
+		})
+
+		tx := begin(c, 9)
+		bad := c.message(queue("a.*"), "to a pattern")
+		bad.TransactionID = tx
+		c.write(bad)
+		c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+		require.IsType(t, &openwire.ConnectionError{}, c.early[0], "the message wanted no answer")
 	})
-
-	tx := begin(c, 9)
-	bad := c.message(queue("a.*"), "to a pattern")
-	bad.TransactionID = tx
-	c.write(bad)
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
-	require.IsType(t, &openwire.ConnectionError{}, c.early[0], "the message wanted no answer")
 }
 
 func TestOversizedMessageIsRefused(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.BodyMax = 1000 })
-	c := dial(t, address, nil)
-	m := c.message(queue("q"), string(make([]byte, 2<<20)))
-	c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, WindowSize: 5000})
-	m.TransactionID = begin(c, 1)
-	c.write(m)
-	require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
-		TransactionID: m.TransactionID,
-		Operation:     onePhase,
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.BodyMax = 1000 })
+		c := dial(t, address, nil)
+		m := c.message(queue("q"), string(make([]byte, 2<<20)))
+		c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, WindowSize: 5000})
+		m.TransactionID = begin(c, 1)
+		c.write(m)
+		require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
+		c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
+			TransactionID: m.TransactionID,
+			Operation:     onePhase,
+		})
 	})
 }
 
 func TestRefusedSendsAreRecorded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, c := serveInBubble(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, c := serveAndDial(t)
 		for range 6 {
 			c.wantException("InvalidDestinationException", c.message(queue("a.*"), "x"))
 			batontest.AdvanceClock(2 * time.Second)
@@ -97,68 +101,75 @@ func TestRefusedSendsAreRecorded(t *testing.T) {
 }
 
 func TestPoisonAckDeadLetters(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	c.send(queue("q"), "1", "2", "3", "4")
-	co := c.consume(queue("q"), nil)
-	got := co.want("1", "2", "3", "4")
-	co.ack(poison, got[0], got[1], func(a *openwire.MessageAck) {
-		a.PoisonCause = openwire.Throwable{
-			Class:   "java.lang.Throwable",
-			Message: "Delivery[2] exceeds redelivery policy limit",
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.send(queue("q"), "1", "2", "3", "4")
+		co := c.consume(queue("q"), nil)
+		got := co.want("1", "2", "3", "4")
+		co.ack(poison, got[0], got[1], func(a *openwire.MessageAck) {
+			a.PoisonCause = openwire.Throwable{
+				Class:   "java.lang.Throwable",
+				Message: "Delivery[2] exceeds redelivery policy limit",
+			}
+		})
+		co.ack(expired, nil, got[3], nil)
+		require.Eventually(t, func() bool { return log.Depth("q") == 1 }, patience, time.Millisecond, "the third is at work")
+		dead := c.consume(queue("DLQ"), nil).want("1", "2")
+		for _, d := range dead {
+			properties, err := primitive.ParseMap(d.Message.Properties)
+			require.NoError(t, err)
+			require.Contains(t, properties.Get("dlqDeliveryFailureCause"),
+				"java.lang.Throwable: Delivery[2] exceeds redelivery policy limit")
+			require.Equal(t, queue("q"), d.Message.OriginalDestination)
 		}
+		require.Equal(t, got[0].Message.MessageID.String(), dead[0].Message.MessageID.String())
 	})
-	co.ack(expired, nil, got[3], nil)
-	require.Eventually(t, func() bool { return log.Depth("q") == 1 }, patience, time.Millisecond, "the third is at work")
-	dead := c.consume(queue("DLQ"), nil).want("1", "2")
-	for _, d := range dead {
-		properties, err := primitive.ParseMap(d.Message.Properties)
-		require.NoError(t, err)
-		require.Contains(t, properties.Get("dlqDeliveryFailureCause"), "java.lang.Throwable: Delivery[2] exceeds redelivery policy limit")
-		require.Equal(t, queue("q"), d.Message.OriginalDestination)
-	}
-	require.Equal(t, got[0].Message.MessageID.String(), dead[0].Message.MessageID.String())
 }
 
 // A message that the application received counts as a failed delivery if the connection breaks.
 func TestRedeliveryCounter(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	c.send(queue("q"), "1", "2")
-	for n := range int32(4) {
-		co := c.consume(queue("q"), nil)
-		got := co.want("1", "2")
-		require.Equal(t, []int32{n, 0}, []int32{got[0].RedeliveryCounter, got[1].RedeliveryCounter})
-		co.closeConsumer(got[0].Message.MessageID.BrokerSequenceID)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, nil)
+		c.send(queue("q"), "1", "2")
+		for n := range int32(4) {
+			co := c.consume(queue("q"), nil)
+			got := co.want("1", "2")
+			require.Equal(t, []int32{n, 0}, []int32{got[0].RedeliveryCounter, got[1].RedeliveryCounter})
+			co.closeConsumer(got[0].Message.MessageID.BrokerSequenceID)
+		}
+	})
 }
 
 // A delivered acknowledgement extends the prefetch, so a batch can exceed it.
 func TestDeliveredAckExtendsPrefetch(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	c.send(queue("q"), "1", "2", "3", "4", "5", "6", "7")
-	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 2 })
-	co.want("1", "2")
-	var last *openwire.MessageDispatch
-	for _, text := range []string{"3", "4", "5"} {
-		co.ack(delivered, nil, &openwire.MessageDispatch{Message: &openwire.Message{}}, nil)
-		last = co.want(text)[0]
-	}
-	co.ack(standard, nil, last, func(a *openwire.MessageAck) { a.MessageCount = 5 })
-	co.want("6", "7")
-	c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 3})
-	c.send(queue("q"), "8", "9")
-	co.want("8")
-	require.Empty(t, c.early)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, nil)
+		c.send(queue("q"), "1", "2", "3", "4", "5", "6", "7")
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 2 })
+		co.want("1", "2")
+		var last *openwire.MessageDispatch
+		for _, text := range []string{"3", "4", "5"} {
+			co.ack(delivered, nil, &openwire.MessageDispatch{Message: &openwire.Message{}}, nil)
+			last = co.want(text)[0]
+		}
+		co.ack(standard, nil, last, func(a *openwire.MessageAck) { a.MessageCount = 5 })
+		co.want("6", "7")
+		c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 3})
+		c.send(queue("q"), "8", "9")
+		co.want("8")
+		c.wantNoFrames()
+	})
 }
 
 // After the Java client has rejected several messages, it reports no deliveries until it has received as
 // many new ones.
 func TestRejectedBatchKeepsPrefetchExtension(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := dialInBubble(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, c := serveAndDial(t)
 		c.send(queue("q"), "1", "2", "3", "4", "5", "6", "7")
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
 		var batch []*openwire.MessageDispatch
@@ -173,76 +184,84 @@ func TestRejectedBatchKeepsPrefetchExtension(t *testing.T) {
 }
 
 func TestPull(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-	pull := func(timeout int64) {
-		c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Destination: queue("q"), Timeout: timeout})
-	}
-	for _, timeout := range []int64{-1, 1} {
-		pull(timeout)
-		require.Nil(t, co.dispatched().Message, "after %d ms", timeout)
-	}
-	c.send(queue("q"), "1", "2", "3")
-	pull(-1)
-	co.want("1")
-	pull(60_000)
-	co.want("2")
-	c.consume(queue("q"), nil).want("3")
-	pull(0)
-	c.send(queue("other"), "x")
-	require.Empty(t, c.early, "it waits for ever")
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, nil)
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+		pull := func(timeout int64) {
+			c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Destination: queue("q"), Timeout: timeout})
+		}
+		for _, timeout := range []int64{-1, 1} {
+			pull(timeout)
+			require.Nil(t, co.dispatched().Message, "after %d ms", timeout)
+		}
+		c.send(queue("q"), "1", "2", "3")
+		pull(-1)
+		co.want("1")
+		pull(60_000)
+		co.want("2")
+		c.consume(queue("q"), nil).want("3")
+		pull(0)
+		c.send(queue("other"), "x")
+		require.Empty(t, c.early, "it waits for ever")
+	})
 }
 
 func TestBrowser(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
-	for _, q := range []openwire.Destination{queue("q"), temporary(c, 1)} {
-		c.send(q, "1", "2")
-		co := c.consume(q, func(x *openwire.ConsumerInfo) { x.Browser = true })
-		got := co.want("1", "2")
-		require.Nil(t, co.dispatched().Message)
-		co.ack(standard, got[0], got[1], nil)
-		c.consume(q, nil).want("1", "2")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, nil)
+		c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+		for _, q := range []openwire.Destination{queue("q"), temporary(c, 1)} {
+			c.send(q, "1", "2")
+			co := c.consume(q, func(x *openwire.ConsumerInfo) { x.Browser = true })
+			got := co.want("1", "2")
+			require.Nil(t, co.dispatched().Message)
+			co.ack(standard, got[0], got[1], nil)
+			c.consume(q, nil).want("1", "2")
+		}
+	})
 }
 
 func TestProducerWindow(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	m := c.message(queue("q"), "text")
-	c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, Destination: queue("q"), WindowSize: 5000})
-	c.write(m)
-	require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		m := c.message(queue("q"), "text")
+		c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, Destination: queue("q"), WindowSize: 5000})
+		c.write(m)
+		require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
 
-	log.FailProposals(broker.ErrDiskFull)
-	for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
-		c.write(c.message(queue(to), "text"))
-		require.ElementsMatch(t, []openwire.Type{
-			(&openwire.ProducerAck{}).Type(),
-			(&openwire.ConnectionError{}).Type(),
-		}, []openwire.Type{c.next().Type(), c.next().Type()})
-	}
+		log.FailProposals(broker.ErrDiskFull)
+		for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
+			c.write(c.message(queue(to), "text"))
+			require.ElementsMatch(t, []openwire.Type{
+				(&openwire.ProducerAck{}).Type(),
+				(&openwire.ConnectionError{}).Type(),
+			}, []openwire.Type{c.next().Type(), c.next().Type()})
+		}
+	})
 }
 
 // The client keeps counting the sends of its earlier connection, for which no ProducerAck will arrive.
 func TestReconnectFreesProducerWindow(t *testing.T) {
-	const window, lastMessage = 5000, 1 << 20
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, func(info *openwire.ConnectionInfo) { info.FailoverReconnect = true })
-	producer := c.message(queue("q"), "text").ProducerID
-	c.write(&openwire.ProducerInfo{ProducerID: producer, Destination: queue("q"), WindowSize: window})
-	ack := c.next().(*openwire.ProducerAck)
-	require.Equal(t, producer, ack.ProducerID)
-	require.GreaterOrEqual(t, ack.Size, int32(window+lastMessage))
+	memnet.Test(t, func(t *testing.T) {
+		const window, lastMessage = 5000, 1 << 20
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, func(info *openwire.ConnectionInfo) { info.FailoverReconnect = true })
+		producer := c.message(queue("q"), "text").ProducerID
+		c.write(&openwire.ProducerInfo{ProducerID: producer, Destination: queue("q"), WindowSize: window})
+		ack := c.next().(*openwire.ProducerAck)
+		require.Equal(t, producer, ack.ProducerID)
+		require.GreaterOrEqual(t, ack.Size, int32(window+lastMessage))
+	})
 }
 
 // A browser respects its prefetch, because a queue can exceed the client's memory.
 func TestBrowserRespectsPrefetch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := dialInBubble(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, c := serveAndDial(t)
 		c.send(queue("q"), "1", "2", "3", "4")
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Browser, x.PrefetchSize = true, 2 })
 		got := co.want("1", "2")
@@ -259,8 +278,8 @@ func TestBrowserRespectsPrefetch(t *testing.T) {
 // A pull consumer receives only the messages that it requests. Others would be withheld from the
 // remaining consumers.
 func TestPullConsumerGetsNoPrefetchExtension(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := dialInBubble(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, c := serveAndDial(t)
 		c.send(queue("q"), "1", "2")
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 		c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
@@ -274,9 +293,11 @@ func TestPullConsumerGetsNoPrefetchExtension(t *testing.T) {
 
 // A body that is written to the socket without a copy arrives intact, between other messages.
 func TestLargeBodiesArriveIntact(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	texts := []string{"first", strings.Repeat("ab", connector.DetachMin), strings.Repeat("cde", 200_000), "last"}
-	c.send(queue("q"), texts...)
-	c.consume(queue("q"), nil).want(texts...)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, nil)
+		texts := []string{"first", strings.Repeat("ab", connector.DetachMin), strings.Repeat("cde", 200_000), "last"}
+		c.send(queue("q"), texts...)
+		c.consume(queue("q"), nil).want(texts...)
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/openwire"
 )
@@ -21,65 +22,71 @@ func asReconnect(c *client) func(*openwire.ConnectionInfo) {
 }
 
 func TestResentMessagesAreDeduplicated(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
-	m := c.message(queue("q"), "1")
-	transient := c.message(queue("q"), "2")
-	transient.Persistent = false
-	for range 2 {
-		c.mustRequest(m)
-		c.mustRequest(transient)
-		c = dial(t, address, asReconnect(c))
-	}
-	require.Equal(t, 2, log.Depth("q"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+		m := c.message(queue("q"), "1")
+		transient := c.message(queue("q"), "2")
+		transient.Persistent = false
+		for range 2 {
+			c.mustRequest(m)
+			c.mustRequest(transient)
+			c = dial(t, address, asReconnect(c))
+		}
+		require.Equal(t, 2, log.Depth("q"))
+	})
 }
 
 // A client reconnects before the server has noticed that its old socket is dead.
 func TestReconnectReplacesOldSocket(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	old := dial(t, address, nil)
-	old.mustRequest(&openwire.DestinationInfo{ConnectionID: old.id, Destination: temporary(old, 1)})
-	durable := func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }
-	old.consume(topic("t"), durable)
-	old.consume(queue("q"), nil)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		old := dial(t, address, nil)
+		old.mustRequest(&openwire.DestinationInfo{ConnectionID: old.id, Destination: temporary(old, 1)})
+		durable := func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }
+		old.consume(topic("t"), durable)
+		old.consume(queue("q"), nil)
 
-	c := dialRaw(t, address)
-	c.negotiateWireFormat("5.17.2")
-	c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{
-		ConnectionID: c.id,
-		ClientID:     old.id.Value + "-client",
+		c := dialRaw(t, address)
+		c.negotiateWireFormat("5.17.2")
+		c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{
+			ConnectionID: c.id,
+			ClientID:     old.id.Value + "-client",
+		})
+		c.wantClosed()
+
+		c = dial(t, address, asReconnect(old))
+		old.wantClosed()
+		c.mustRequest(&openwire.DestinationInfo{ConnectionID: c.id, Destination: temporary(c, 1)})
+		co := c.consume(topic("t"), durable)
+		c.send(topic("t"), "1")
+		co.want("1")
+		p := dial(t, address, nil)
+		p.send(queue("q"), "2")
+		c.consume(queue("q"), nil).want("2")
 	})
-	c.wantClosed()
-
-	c = dial(t, address, asReconnect(old))
-	old.wantClosed()
-	c.mustRequest(&openwire.DestinationInfo{ConnectionID: c.id, Destination: temporary(c, 1)})
-	co := c.consume(topic("t"), durable)
-	c.send(topic("t"), "1")
-	co.want("1")
-	p := dial(t, address, nil)
-	p.send(queue("q"), "2")
-	c.consume(queue("q"), nil).want("2")
 }
 
 // A listener finishes a message during a failover and acknowledges it on the new socket. Its
 // asynchronous sends may have been lost with the old socket, so the message must be redelivered.
 func TestLateAcknowledgement(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	c.send(queue("q"), "1", "2", "3")
-	got := c.consume(queue("q"), nil).want("1", "2", "3")
-	c.nc.Close()
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.send(queue("q"), "1", "2", "3")
+		got := c.consume(queue("q"), nil).want("1", "2", "3")
+		c.nc.Close()
 
-	c = dial(t, address, asReconnect(c))
-	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-	co.ack(standard, got[1], got[1], nil)
-	require.Equal(t, 3, log.Depth("q"))
-	c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
-	rest := co.want("1", "2", "3")
-	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
+		c = dial(t, address, asReconnect(c))
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+		co.ack(standard, got[1], got[1], nil)
+		require.Equal(t, 3, log.Depth("q"))
+		c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
+		rest := co.want("1", "2", "3")
+		require.EqualValues(t, 1, rest[0].RedeliveryCounter)
+	})
 }
 
 // A client replays a transaction without its acknowledgement, which leaves a gap in the command
@@ -96,7 +103,7 @@ func TestReplayWithoutAckRollsBack(t *testing.T) {
 		"missing command rolls back an XA transaction":              {true, true, 2, 0},
 		"complete XA transaction commits":                           {true, false, 1, 1},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
 			c := dial(t, address, asReconnect(dial(t, address, nil)))
@@ -124,66 +131,76 @@ func TestReplayWithoutAckRollsBack(t *testing.T) {
 
 // With transactedIndividualAck, the lost acknowledgement precedes the transaction's messages.
 func TestLostAcknowledgementAtTheStartOfATransaction(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	c.consume(queue("in"), nil)
-	m := c.message(queue("out"), "result")
-	m.TransactionID = begin(c, 1)
-	c.last++
-	c.write(m)
-	c.last-- // a repeated command does not fill the gap
-	c.write(m)
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
-		TransactionID: m.TransactionID,
-		Operation:     onePhase,
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		c.consume(queue("in"), nil)
+		m := c.message(queue("out"), "result")
+		m.TransactionID = begin(c, 1)
+		c.last++
+		c.write(m)
+		c.last-- // a repeated command does not fill the gap
+		c.write(m)
+		c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
+			TransactionID: m.TransactionID,
+			Operation:     onePhase,
+		})
 	})
 }
 
 // A commit must not succeed without its acknowledgement, or the committed message is redelivered.
 func TestLostAcknowledgementOfAConsumeOnlyTransaction(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	c.consume(queue("in"), nil)
-	tx := begin(c, 1)
-	c.last++
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		c.consume(queue("in"), nil)
+		tx := begin(c, 1)
+		c.last++
+		c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+	})
 }
 
 // The response to the commit of a consume-only transaction is lost. Its messages are not
 // redelivered.
 func TestReplayedCommit(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	for _, operation := range []int8{0, end, prepare} {
-		finish(c, branch, operation)
-	}
-	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
-	c.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		for _, operation := range []int8{0, end, prepare} {
+			finish(c, branch, operation)
+		}
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
+		c.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
+	})
 }
 
 // A delivery that the client withholds from the application does not answer a pull.
 func TestPullAcrossFailover(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	c.send(queue("q"), "suppressed", "new")
-	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-	c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
-	co.ack(poison, nil, co.want("suppressed")[0], suppress)
-	co.want("suppressed")
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		c.send(queue("q"), "suppressed", "new")
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+		c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+		co.ack(poison, nil, co.want("suppressed")[0], suppress)
+		co.want("suppressed")
+	})
 }
 
 // Spurious commands after a failover are ignored.
 func TestSpuriousCommandsAfterFailover(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dialRaw(t, address)
-	c.negotiateWireFormat("5.17.2")
-	c.write(&openwire.ConnectionControl{FaultTolerant: true})
-	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
-	c.write(&openwire.Response{})
-	c.write(&openwire.KeepAliveInfo{})
-	c.mustRequest(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
-	c.mustRequest(&openwire.MessageAck{ConsumerID: openwire.ConsumerID{ConnectionID: "gone"}, AckType: standard})
-	require.Empty(t, c.early)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c := dialRaw(t, address)
+		c.negotiateWireFormat("5.17.2")
+		c.write(&openwire.ConnectionControl{FaultTolerant: true})
+		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
+		c.write(&openwire.Response{})
+		c.write(&openwire.KeepAliveInfo{})
+		c.mustRequest(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
+		c.mustRequest(&openwire.MessageAck{ConsumerID: openwire.ConsumerID{ConnectionID: "gone"}, AckType: standard})
+		c.wantNoFrames()
+	})
 }
 
 func temporary(c *client, number int) openwire.Destination {
@@ -194,20 +211,22 @@ func temporary(c *client, number int) openwire.Destination {
 }
 
 func TestConnectionsReportRisks(t *testing.T) {
-	s, address := serve(t, brokertest.NewLog())
-	safe := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
-	m := safe.message(queue("q"), "1")
-	safe.mustRequest(m)
-	safe.mustRequest(m)
-	risky := dial(t, address, nil)
-	risky.write(risky.message(queue("q"), "2"))
-	risky.consume(queue("empty"), func(x *openwire.ConsumerInfo) { x.OptimizedAcknowledge = true })
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serve(t, brokertest.NewLog())
+		safe := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+		m := safe.message(queue("q"), "1")
+		safe.mustRequest(m)
+		safe.mustRequest(m)
+		risky := dial(t, address, nil)
+		risky.write(risky.message(queue("q"), "2"))
+		risky.consume(queue("empty"), func(x *openwire.ConsumerInfo) { x.OptimizedAcknowledge = true })
 
-	list := s.Connections("")
-	require.Empty(t, list[0].Risks())
-	require.Equal(t, safe.id.Value, list[0].Activity.ConnectionID)
-	require.Equal(t, []string{"unconfirmed-sends", "no-failover", "optimized-ack"}, list[1].RiskCodes())
-	require.Eventually(t, func() bool {
-		return s.Connections("")[0].Activity.Duplicates == 1
-	}, time.Minute, time.Millisecond)
+		list := s.Connections("")
+		require.Empty(t, list[0].Risks())
+		require.Equal(t, safe.id.Value, list[0].Activity.ConnectionID)
+		require.Equal(t, []string{"unconfirmed-sends", "no-failover", "optimized-ack"}, list[1].RiskCodes())
+		require.Eventually(t, func() bool {
+			return s.Connections("")[0].Activity.Duplicates == 1
+		}, time.Minute, time.Millisecond)
+	})
 }

@@ -3,10 +3,12 @@ package openwireserver_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -41,7 +43,7 @@ func TestAckAndWaitingSend(t *testing.T) {
 		"callback, same session":      {session: 1, synchronous: true},
 		"synchronous, other session":  {session: 2, synchronous: true, overtakes: true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, _, address := serveFullOutput(t, log, 1<<20)
 			worker := dial(t, address, nil)
@@ -59,51 +61,51 @@ func TestAckAndWaitingSend(t *testing.T) {
 				LastMessageID: job.Message.MessageID,
 				MessageCount:  1,
 			})
-			worker.consume(queue("marker"), nil) // its response shows that the server has read all earlier commands
-			isAcknowledged := func() bool { return log.Depth("in") == 0 }
-			if c.overtakes {
-				require.Eventually(t, isAcknowledged, time.Minute, time.Millisecond)
-			} else {
-				require.False(t, isAcknowledged())
-			}
+			synctest.Wait()
+			require.Equal(t, c.overtakes, log.Depth("in") == 0)
 
 			out := dial(t, address, nil).consume(queue("out"), nil)
 			out.ack(standard, nil, out.want("fills the queue")[0], nil)
 			out.want("result")
-			require.Eventually(t, isAcknowledged, time.Minute, time.Millisecond)
+			synctest.Wait()
+			require.Zero(t, log.Depth("in"))
 		})
 	}
 }
 
 // Beyond the memory for waiting sends, a large message waits without holding the memory for bodies.
 func TestLargeMessageWaitsBeforeItIsRead(t *testing.T) {
-	b, s, address := serveFullOutput(t, brokertest.NewLog(), 1)
-	producer := dial(t, address, nil)
-	large := strings.Repeat("x", 100_000)
-	producer.write(producer.message(queue("out"), large))
-	require.Eventually(t, func() bool { return b.Stats().WaitingSends == 1 }, time.Minute, time.Millisecond)
-	require.Zero(t, s.Stats().BodyBytes)
+	memnet.Test(t, func(t *testing.T) {
+		b, s, address := serveFullOutput(t, brokertest.NewLog(), 1)
+		producer := dial(t, address, nil)
+		large := strings.Repeat("x", 100_000)
+		producer.write(producer.message(queue("out"), large))
+		require.Eventually(t, func() bool { return b.Stats().WaitingSends == 1 }, time.Minute, time.Millisecond)
+		require.Zero(t, s.Stats().BodyBytes)
 
-	out := dial(t, address, nil).consume(queue("out"), nil)
-	out.ack(standard, nil, out.want("fills the queue")[0], nil)
-	out.want(large)
+		out := dial(t, address, nil).consume(queue("out"), nil)
+		out.ack(standard, nil, out.want("fills the queue")[0], nil)
+		out.want(large)
+	})
 }
 
 // A JMS client passes a ConnectionError to its ExceptionListener.
 func TestDiscardedAsynchronousSendIsReported(t *testing.T) {
-	log := brokertest.NewLog()
-	limits := policy.Limits{Messages: 1, Wait: time.Millisecond}
-	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
-		c.Broker = log.Broker(t, func(c *broker.Config) {
-			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = limits })
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		limits := policy.Limits{Messages: 1, Wait: time.Millisecond}
+		_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
+			c.Broker = log.Broker(t, func(c *broker.Config) {
+				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = limits })
+			})
 		})
-	})
-	p := dial(t, address, nil)
-	p.send(queue("q"), "fills the queue")
+		p := dial(t, address, nil)
+		p.send(queue("q"), "fills the queue")
 
-	p.write(p.message(queue("q"), "discarded"))
-	report := p.next()
-	require.IsType(t, &openwire.ConnectionError{}, report)
-	require.Contains(t, report.(*openwire.ConnectionError).Exception.Message, `queue "q" is full`)
-	require.Equal(t, 1, log.Depth("q"))
+		p.write(p.message(queue("q"), "discarded"))
+		report := p.next()
+		require.IsType(t, &openwire.ConnectionError{}, report)
+		require.Contains(t, report.(*openwire.ConnectionError).Exception.Message, `queue "q" is full`)
+		require.Equal(t, 1, log.Depth("q"))
+	})
 }

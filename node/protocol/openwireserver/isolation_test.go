@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -107,7 +108,7 @@ func TestTemporaryNameBelongsToItsUser(t *testing.T) {
 			shop.mustRequest(&openwire.RemoveInfo{ObjectID: &shop.id})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			c := newTenants(t)
 			shop := c.login("shop", "ID:shop:1")
 			replies := shop.createTemporary()
@@ -138,55 +139,61 @@ func TestTemporaryNameBelongsToItsUser(t *testing.T) {
 }
 
 func TestSendingToTemporaryRequiresReceivePermission(t *testing.T) {
-	c := newTenants(t)
-	shop := c.login("shop", "ID:shop")
-	replies := shop.createTemporary()
-	from := shop.consume(replies, nil)
-	for _, user := range []string{"none", "rival"} {
-		other := c.login(user, "ID:"+user)
-		own := other.createTemporary()
-		other.wantException("SecurityException", other.message(replies, "forged"))
-		other.wantException("SecurityException",
-			other.message(queue("temp-queue://"+own.PhysicalName+",temp-queue://"+replies.PhysicalName), "forged"))
-		other.wantException("SecurityException", other.messageWithReplyTo(own, replies))
-		other.listen().wantAdvisory(own, 0)
-		other.wantNoAdvisory()
-	}
-	c.login("shop", "ID:shop2").send(replies, "same user")
-	c.login("service", "ID:service").send(replies, "reply")
-	from.want("same user", "reply")
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		shop := c.login("shop", "ID:shop")
+		replies := shop.createTemporary()
+		from := shop.consume(replies, nil)
+		for _, user := range []string{"none", "rival"} {
+			other := c.login(user, "ID:"+user)
+			own := other.createTemporary()
+			other.wantException("SecurityException", other.message(replies, "forged"))
+			other.wantException("SecurityException",
+				other.message(queue("temp-queue://"+own.PhysicalName+",temp-queue://"+replies.PhysicalName), "forged"))
+			other.wantException("SecurityException", other.messageWithReplyTo(own, replies))
+			other.listen().wantAdvisory(own, 0)
+			other.wantNoAdvisory()
+		}
+		c.login("shop", "ID:shop2").send(replies, "same user")
+		c.login("service", "ID:service").send(replies, "reply")
+		from.want("same user", "reply")
+	})
 }
 
 // A user without receive permissions can answer a message from its own temporary queue.
 func TestReceiverOfReplyMayAnswerIt(t *testing.T) {
-	c := newTenants(t)
-	shop := c.login("shop", "ID:shop")
-	service := c.login("service", "ID:service")
-	replies := shop.createTemporary()
-	answers := service.createTemporary()
-	advisories := shop.listen()
-	advisories.wantAdvisory(replies, 0)
-	shop.wantException("SecurityException", shop.message(answers, "too early"))
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		shop := c.login("shop", "ID:shop")
+		service := c.login("service", "ID:service")
+		replies := shop.createTemporary()
+		answers := service.createTemporary()
+		advisories := shop.listen()
+		advisories.wantAdvisory(replies, 0)
+		shop.wantException("SecurityException", shop.message(answers, "too early"))
 
-	service.mustRequest(service.messageWithReplyTo(replies, answers))
-	advisories.wantAdvisory(answers, 0)
-	shop.send(answers, "answer")
-	service.consume(answers, nil).want("answer")
+		service.mustRequest(service.messageWithReplyTo(replies, answers))
+		advisories.wantAdvisory(answers, 0)
+		shop.send(answers, "answer")
+		service.consume(answers, nil).want("answer")
+	})
 }
 
 func TestNewReceivePermissionAnnouncesTemporaries(t *testing.T) {
-	c := newTenants(t)
-	replies := c.login("shop", "ID:shop").createTemporary()
-	late := c.login("none", "ID:late")
-	advisories := late.listen()
-	late.wantNoAdvisory()
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		replies := c.login("shop", "ID:shop").createTemporary()
+		late := c.login("none", "ID:late")
+		advisories := late.listen()
+		late.wantNoAdvisory()
 
-	c.writeUsers([]string{"/queue/orders"})
-	_, err := c.users.Reload()
-	require.NoError(t, err)
-	c.server.RefreshUsers()
-	advisories.wantAdvisory(replies, 0)
-	late.send(replies, "reply")
+		c.writeUsers([]string{"/queue/orders"})
+		_, err := c.users.Reload()
+		require.NoError(t, err)
+		c.server.RefreshUsers()
+		advisories.wantAdvisory(replies, 0)
+		late.send(replies, "reply")
+	})
 }
 
 func TestDeduplicationIsPerUser(t *testing.T) {
@@ -212,7 +219,7 @@ func TestDeduplicationIsPerUser(t *testing.T) {
 			c.mustRequest(m)
 		}, "\x03schedule"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			c := newTenants(t)
 			x.send(c.login("rival", "ID:same"))
 			x.send(c.login("shop", "ID:same"))
@@ -225,63 +232,71 @@ func TestDeduplicationIsPerUser(t *testing.T) {
 }
 
 func TestXATransactionIDsArePerUser(t *testing.T) {
-	c := newTenants(t)
-	for _, user := range []string{"rival", "shop"} {
-		x := c.login(user, "ID:"+user)
-		x.sendInXA(queue("orders"), user)
-		require.IsType(t, &openwire.IntegerResponse{}, finish(x, branch, prepare))
-	}
-	c.failOver(c.users)
-	shop := c.login("shop", "ID:shop")
-	require.Equal(t, []openwire.Structure{&branch}, finish(shop, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		for _, user := range []string{"rival", "shop"} {
+			x := c.login(user, "ID:"+user)
+			x.sendInXA(queue("orders"), user)
+			require.IsType(t, &openwire.IntegerResponse{}, finish(x, branch, prepare))
+		}
+		c.failOver(c.users)
+		shop := c.login("shop", "ID:shop")
+		require.Equal(t, []openwire.Structure{&branch}, finish(shop, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
 
-	admin := c.broker.Admin()
-	require.ErrorContains(t, admin.DecidePrepared(t.Context(), "0:67:62", false), "several users")
-	list := admin.Prepared()
-	require.ElementsMatch(t, []string{"0:67:62@rival", "0:67:62@shop"}, []string{list[0].ID, list[1].ID})
-	require.NoError(t, admin.DecidePrepared(t.Context(), "0:67:62@rival", false))
-	require.IsType(t, &openwire.IntegerResponse{}, finish(shop, branch, commit))
-	c.login("service", "ID:service").consume(queue("orders"), nil).want("shop")
-	require.Equal(t, 1, c.log.Depth("orders"))
+		admin := c.broker.Admin()
+		require.ErrorContains(t, admin.DecidePrepared(t.Context(), "0:67:62", false), "several users")
+		list := admin.Prepared()
+		require.ElementsMatch(t, []string{"0:67:62@rival", "0:67:62@shop"}, []string{list[0].ID, list[1].ID})
+		require.NoError(t, admin.DecidePrepared(t.Context(), "0:67:62@rival", false))
+		require.IsType(t, &openwire.IntegerResponse{}, finish(shop, branch, commit))
+		c.login("service", "ID:service").consume(queue("orders"), nil).want("shop")
+		require.Equal(t, 1, c.log.Depth("orders"))
+	})
 }
 
 func TestDurableSubscriptionWithoutOwnerRequiresPermission(t *testing.T) {
-	c := newTenants(t)
-	c.failOver(nil)
-	c.login("", "ID:app").consume(topic("news"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" })
-	c.failOver(c.users)
-	remove := &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"}
-	c.login("none", "ID:app").wantException("SecurityException", remove)
-	c.login("service", "ID:app").mustRequest(remove)
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		c.failOver(nil)
+		c.login("", "ID:app").consume(topic("news"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" })
+		c.failOver(c.users)
+		remove := &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"}
+		c.login("none", "ID:app").wantException("SecurityException", remove)
+		c.login("service", "ID:app").mustRequest(remove)
+	})
 }
 
 func TestNoLocalIgnoresClientIDOfAnotherUser(t *testing.T) {
-	c := newTenants(t)
-	from := c.login("service", "ID:same").consume(topic("news"), func(x *openwire.ConsumerInfo) {
-		x.SubscriptionName, x.NoLocal = "d", true
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		from := c.login("service", "ID:same").consume(topic("news"), func(x *openwire.ConsumerInfo) {
+			x.SubscriptionName, x.NoLocal = "d", true
+		})
+		c.login("shop", "ID:same").send(topic("news"), "same client ID")
+		c.login("shop", "ID:other").send(topic("news"), "last")
+		from.want("same client ID", "last")
 	})
-	c.login("shop", "ID:same").send(topic("news"), "same client ID")
-	c.login("shop", "ID:other").send(topic("news"), "last")
-	from.want("same client ID", "last")
 }
 
 // The acknowledged message is gone, and another user's message has the same ID.
 func TestLateAckKeepsMessageOfAnotherUser(t *testing.T) {
-	c := newTenants(t)
-	c.login("rival", "ID:same").send(queue("orders"), "rival")
-	slow := c.login("service", "ID:slow").consume(queue("orders"), nil).want("rival")[0]
-	c.failOver(c.users)
-	other := c.login("service", "ID:other").consume(queue("orders"), nil)
-	other.ack(standard, nil, other.want("rival")[0], nil)
-	other.closeConsumer(0)
-	c.login("shop", "ID:same").send(queue("orders"), "shop")
+	memnet.Test(t, func(t *testing.T) {
+		c := newTenants(t)
+		c.login("rival", "ID:same").send(queue("orders"), "rival")
+		slow := c.login("service", "ID:slow").consume(queue("orders"), nil).want("rival")[0]
+		c.failOver(c.users)
+		other := c.login("service", "ID:other").consume(queue("orders"), nil)
+		other.ack(standard, nil, other.want("rival")[0], nil)
+		other.closeConsumer(0)
+		c.login("shop", "ID:same").send(queue("orders"), "shop")
 
-	reconnected := dial(t, c.address, func(x *openwire.ConnectionInfo) {
-		x.UserName = "service"
-		x.Password = c.passcode
-		x.FaultTolerant = true
-		x.FailoverReconnect = true
+		reconnected := dial(t, c.address, func(x *openwire.ConnectionInfo) {
+			x.UserName = "service"
+			x.Password = c.passcode
+			x.FaultTolerant = true
+			x.FailoverReconnect = true
+		})
+		reconnected.consume(queue("orders"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 }).ack(standard, slow, slow, nil)
+		require.Equal(t, 1, c.log.Depth("orders"))
 	})
-	reconnected.consume(queue("orders"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 }).ack(standard, slow, slow, nil)
-	require.Equal(t, 1, c.log.Depth("orders"))
 }

@@ -3,7 +3,6 @@ package openwireserver_test
 import (
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -19,24 +19,18 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// dialWithLimits starts a server in the current synctest bubble. It returns a connected client
-// and the broker's log output.
+// dialWithLimits starts a server. It returns a connected client and the broker's log output.
 func dialWithLimits(t *testing.T, server connector.Limits, limits broker.Limits) (*client, *logBuffer) {
-	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
 	logs := &logBuffer{}
 	log := brokertest.NewLog()
-	serve(t, log, func(c *connector.Config, x *connector.Listener) {
-		x.Listener.Close()
-		x.Listener = l
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
 		c.Limits = server
 		c.BodyMax = 1 << 20
 		c.Broker = log.Broker(t, func(c *broker.Config) {
 			c.Limits, c.Logger = limits, slog.New(slog.NewTextHandler(logs, nil))
 		})
 	})
-	own, other := net.Pipe()
-	l.conns <- other
-	c := newClient(t, own)
+	c := dialRaw(t, address)
 	c.negotiateWireFormat("5.17.2")
 	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 	return c, logs
@@ -87,32 +81,30 @@ func TestLimitErrorsNameTheSettingAndAreLogged(t *testing.T) {
 			return finish(c, m.TransactionID, 2)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, logs := dialWithLimits(t, connector.Limits{
-					MaxSubscriptions:  1,
-					MaxProperties:     1,
-					MaxPropertiesSize: 100,
-				},
-					broker.Limits{Temporaries: 1, Transactions: 1, TransactionBytes: 1000})
-				setting := strings.Fields(name)[0]
-				requireException(t, exceed(c), "the limit is set by "+setting)
-				require.Contains(t, logs.String(), fmt.Sprintf(`msg="client exceeded a limit" setting=%s `, setting))
-			})
+		memnet.Run(t, name, func(t *testing.T) {
+			c, logs := dialWithLimits(t, connector.Limits{
+				MaxSubscriptions:  1,
+				MaxProperties:     1,
+				MaxPropertiesSize: 100,
+			},
+				broker.Limits{Temporaries: 1, Transactions: 1, TransactionBytes: 1000})
+			setting := strings.Fields(name)[0]
+			requireException(t, exceed(c), "the limit is set by "+setting)
+			require.Contains(t, logs.String(), fmt.Sprintf(`msg="client exceeded a limit" setting=%s `, setting))
 		})
 	}
 }
 
 // The frame is larger than its body, so it needs more than the smallest valid body memory.
 func TestLargestBodyFitsSmallestBodyMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		c, _ := dialWithLimits(t, connector.Limits{BodyMemory: 2 << 20}, broker.Limits{})
 		c.send(queue("q"), strings.Repeat("x", 1<<20-4))
 	})
 }
 
 func TestTransactionTimeoutReachesTheClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const text = "timed out after 1s; the limit is set by --transaction-timeout"
 		c, logs := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: time.Second})
 		c.consume(queue("q"), nil)
@@ -138,7 +130,7 @@ func (c *client) stayIdle(d time.Duration) {
 }
 
 func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout})
 		tx := begin(c, 1)
 		c.stayIdle(11 * time.Minute)
@@ -149,7 +141,7 @@ func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
 // A reconnected client replays XA branches that another connection has already committed. The
 // transaction manager never completes them.
 func TestReplayedBranchReleasesItsMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{
 			TransactionTimeout: broker.NoTimeout,
 			TransactionMemory:  7000,
@@ -174,7 +166,7 @@ func TestReplayedBranchReleasesItsMemory(t *testing.T) {
 
 // A failed commit would count as a failed delivery in the client, which dead-letters a message after a few of them.
 func TestConsumerIsDisconnectedIfItsTransactionLacksMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const jobs = 100 // their acknowledgements need more than the 16 KiB that every connection may use
 		c, logs := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionMemory: 7000})
 		bodies := slices.Repeat([]string{"job"}, jobs)
@@ -200,17 +192,19 @@ func TestConsumerIsDisconnectedIfItsTransactionLacksMemory(t *testing.T) {
 // The advisories for the existing destinations exceed the output buffer. A failover client that was
 // disconnected for that reason would reconnect forever.
 func TestManyTemporaryDestinationsAreAnnounced(t *testing.T) {
-	const count = 900
-	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.MaxOutput = 1 })
-	owner := dial(t, address, nil)
-	for i := range count {
-		owner.mustRequest(&openwire.DestinationInfo{Destination: openwire.Destination{
-			Kind:         openwire.ActiveMQTempQueue,
-			PhysicalName: fmt.Sprintf("%s:%d", owner.id.Value, i),
-		}})
-	}
-	tracker := dial(t, address, nil).listen()
-	for range count {
-		tracker.dispatched()
-	}
+	memnet.Test(t, func(t *testing.T) {
+		const count = 900
+		_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.MaxOutput = 1 })
+		owner := dial(t, address, nil)
+		for i := range count {
+			owner.mustRequest(&openwire.DestinationInfo{Destination: openwire.Destination{
+				Kind:         openwire.ActiveMQTempQueue,
+				PhysicalName: fmt.Sprintf("%s:%d", owner.id.Value, i),
+			}})
+		}
+		tracker := dial(t, address, nil).listen()
+		for range count {
+			tracker.dispatched()
+		}
+	})
 }

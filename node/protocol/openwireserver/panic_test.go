@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -23,11 +24,13 @@ type panickingConn struct{ net.Conn }
 func (panickingConn) Read([]byte) (int, error) { panic("injected") }
 
 func TestPanicInDecoderEndsConnection(t *testing.T) {
-	s, address := serve(t, brokertest.NewLog(), func(_ *connector.Config, l *connector.Listener) {
-		l.Listener = panickingListener{l.Listener}
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serve(t, brokertest.NewLog(), func(_ *connector.Config, l *connector.Listener) {
+			l.Listener = panickingListener{l.Listener}
+		})
+		for n := range 3 {
+			dialRaw(t, address).wantClosed()
+			require.EqualValues(t, n+1, s.Stats().Panics)
+		}
 	})
-	for n := range 3 {
-		dialRaw(t, address).wantClosed()
-		require.EqualValues(t, n+1, s.Stats().Panics)
-	}
 }

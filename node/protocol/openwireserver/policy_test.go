@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -26,20 +27,23 @@ func dialWithRules(t *testing.T, list string) *client {
 }
 
 func TestPoisonAckRedeliversUpToTheLimit(t *testing.T) {
-	c := dialWithRules(t, "[{match: /queue/q, redelivery: {poison-ack: redeliver, nack: dead-letter, max: 2, delay: 1ms, multiplier: 3}}]")
-	property := func(d *openwire.MessageDispatch, name string) any {
-		properties, _ := primitive.ParseMap(d.Message.Properties) // nil if the message has no properties
-		return properties.Get(name)
-	}
-	c.send(queue("q"), "1")
-	co := c.consume(queue("q,DLQ"), nil)
-	for n, delay := range []any{nil, int64(1), int64(3)} {
+	memnet.Test(t, func(t *testing.T) {
+		c := dialWithRules(t,
+			"[{match: /queue/q, redelivery: {poison-ack: redeliver, nack: dead-letter, max: 2, delay: 1ms, multiplier: 3}}]")
+		property := func(d *openwire.MessageDispatch, name string) any {
+			properties, _ := primitive.ParseMap(d.Message.Properties) // nil if the message has no properties
+			return properties.Get(name)
+		}
+		c.send(queue("q"), "1")
+		co := c.consume(queue("q,DLQ"), nil)
+		for n, delay := range []any{nil, int64(1), int64(3)} {
+			d := co.want("1")[0]
+			require.Equal(t, []any{queue("q"), int32(n), delay}, []any{d.Destination, d.RedeliveryCounter, property(d, "redeliveryDelay")})
+			co.ack(poison, nil, d, func(a *openwire.MessageAck) { a.PoisonCause.Message = "failed" })
+		}
 		d := co.want("1")[0]
-		require.Equal(t, []any{queue("q"), int32(n), delay}, []any{d.Destination, d.RedeliveryCounter, property(d, "redeliveryDelay")})
-		co.ack(poison, nil, d, func(a *openwire.MessageAck) { a.PoisonCause.Message = "failed" })
-	}
-	d := co.want("1")[0]
-	require.Equal(t, []any{queue("q"), "failed"}, []any{d.Message.OriginalDestination, property(d, "dlqDeliveryFailureCause")})
+		require.Equal(t, []any{queue("q"), "failed"}, []any{d.Message.OriginalDestination, property(d, "dlqDeliveryFailureCause")})
+	})
 }
 
 func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
@@ -54,7 +58,7 @@ func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
 		"batched acks":   {queue("a"), func(x *openwire.ConsumerInfo) { x.OptimizedAcknowledge = true }, false},
 		"STOMP prefetch": {queue("b"), nil, false},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			const rules = "[{match: /queue/a, jms-prefetch: 1}, {match: /topic/a, jms-prefetch: 1}, {match: /queue/b, prefetch: 1}]"
 			c := dialWithRules(t, rules)
 			co := c.consume(test.from, test.change)
@@ -67,7 +71,7 @@ func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
 			// A dispatch of "2" would precede the dispatch of a later message.
 			c.send(queue("marker"), "x")
 			c.consume(queue("marker"), nil).want("x")
-			require.Empty(t, c.early)
+			c.wantNoFrames()
 		})
 	}
 }

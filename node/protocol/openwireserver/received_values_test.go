@@ -8,10 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -262,12 +264,8 @@ func (v *valueTest) checkJMSReaders(from openwire.Destination) {
 		require.Len(v.t, v.browse(from, c), 1, "JMS browser: %s", c)
 		require.Empty(v.t, v.browse(from, "NOT ("+c+")"), "JMS browser: NOT %s", c)
 	}
-	// The index has a scheduled message, and shows it to browsers, shortly before its queue can deliver it.
-	m := v.pull(from, "", "")
-	for began := time.Now(); m == nil; m = v.pull(from, "", "") {
-		require.Less(v.t, time.Since(began), patience, "no consumer receives the message")
-	}
-	for _, c := range jmsConditions(v.t, m) {
+	synctest.Wait() // browsers see a scheduled message shortly before its queue can deliver it
+	for _, c := range jmsConditions(v.t, v.pull(from, "", "")) {
 		require.NotNil(v.t, v.pull(from, "", c), "JMS consumer: %s", c)
 	}
 }
@@ -332,7 +330,7 @@ func TestSelectorsMatchReceivedValues(t *testing.T) {
 	t.Logf("seed %d", seed)
 	run := func(name string, f func(*valueTest)) {
 		for i := range uint64(4) {
-			t.Run(name, func(t *testing.T) { f(newValueTest(t, seed+i)) })
+			memnet.Run(t, name, func(t *testing.T) { f(newValueTest(t, seed+i)) })
 		}
 	}
 	for name, origin := range valueOrigins {
@@ -388,21 +386,23 @@ func TestSelectorsMatchReceivedValues(t *testing.T) {
 
 // The broker evaluates these selectors when the message is sent, so they cannot be built from its values.
 func TestTopicSelectorsMatchDeliveredValues(t *testing.T) {
-	v := newValueTest(t, 1)
-	const expires = "JMSExpiration > 0 AND JMSMessageID LIKE 'ID:%' AND JMSDestination = 'topic://limited'"
-	v.pull(topic("limited"), "durable", expires)
-	v.sendSTOMP("/topic/limited")
-	require.NotNil(t, v.pull(topic("limited"), "durable", expires), "the policy has set an expiration time")
+	memnet.Test(t, func(t *testing.T) {
+		v := newValueTest(t, 1)
+		const expires = "JMSExpiration > 0 AND JMSMessageID LIKE 'ID:%' AND JMSDestination = 'topic://limited'"
+		v.pull(topic("limited"), "durable", expires)
+		v.sendSTOMP("/topic/limited")
+		require.NotNil(t, v.pull(topic("limited"), "durable", expires), "the policy has set an expiration time")
 
-	to := temporary(v.jms, 1)
-	to.Kind = openwire.ActiveMQTempTopic
-	v.jms.mustRequest(&openwire.DestinationInfo{Destination: to})
-	co := v.jms.consume(to, func(x *openwire.ConsumerInfo) {
-		x.Selector = "JMSDestination = '" + to.String() + "' OR JMSPriority = 0"
+		to := temporary(v.jms, 1)
+		to.Kind = openwire.ActiveMQTempTopic
+		v.jms.mustRequest(&openwire.DestinationInfo{Destination: to})
+		co := v.jms.consume(to, func(x *openwire.ConsumerInfo) {
+			x.Selector = "JMSDestination = '" + to.String() + "' OR JMSPriority = 0"
+		})
+		v.jms.send(to, "selected by its destination")
+		last := v.jms.message(to, "last")
+		last.Priority = 0
+		v.jms.mustRequest(last)
+		co.want("selected by its destination", "last")
 	})
-	v.jms.send(to, "selected by its destination")
-	last := v.jms.message(to, "last")
-	last.Priority = 0
-	v.jms.mustRequest(last)
-	co.want("selected by its destination", "last")
 }

@@ -2,7 +2,6 @@ package openwireserver_test
 
 import (
 	"fmt"
-	"net"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -11,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -26,11 +26,11 @@ func suppress(a *openwire.MessageAck) {
 // synctest bubble. The broker allows one redelivery.
 type failoverClient struct {
 	*client
-	log    *brokertest.Log
-	broker *broker.Broker
-	server *connector.Server
-	pipes  *pipeListener
-	audit  map[string]bool
+	log     *brokertest.Log
+	broker  *broker.Broker
+	server  *connector.Server
+	address string
+	audit   map[string]bool
 }
 
 func newFailoverClient(t *testing.T) *failoverClient {
@@ -41,10 +41,7 @@ func newFailoverClient(t *testing.T) *failoverClient {
 
 // lead starts a leader and connects to it.
 func (f *failoverClient) lead(t testing.TB, change func(*openwire.ConnectionInfo)) {
-	f.pipes = &pipeListener{make(chan net.Conn), make(chan struct{})}
-	f.server, _ = serve(t, f.log, func(cfg *connector.Config, x *connector.Listener) {
-		x.Listener.Close()
-		x.Listener = f.pipes
+	f.server, f.address = serve(t, f.log, func(cfg *connector.Config, _ *connector.Listener) {
 		cfg.Broker = f.log.Broker(t, func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = 1 })
 		})
@@ -54,9 +51,7 @@ func (f *failoverClient) lead(t testing.TB, change func(*openwire.ConnectionInfo
 }
 
 func (f *failoverClient) connect(t testing.TB, change func(*openwire.ConnectionInfo)) {
-	own, other := net.Pipe()
-	f.pipes.conns <- other
-	f.client = newClient(t, own)
+	f.client = dialRaw(t, f.address)
 	f.negotiateWireFormat("5.17.2")
 	info := &openwire.ConnectionInfo{ConnectionID: f.id}
 	change(info)
@@ -112,58 +107,56 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 	} {
 		for _, from := range []string{"queue", "composite", "durable"} {
 			for _, rolledBack := range []int{0, 3, 29} {
-				t.Run(fmt.Sprint(x.name, "/", from, "/", rolledBack), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
-						f := newFailoverClient(t)
-						texts := numbers(64)
-						to := queue("q")
-						source := queue("q")
-						subscription := ""
-						switch from {
-						case "composite":
-							source = queue("q,other")
-						case "durable":
-							to, source, subscription = topic("t"), topic("t"), "d"
+				memnet.Run(t, fmt.Sprint(x.name, "/", from, "/", rolledBack), func(t *testing.T) {
+					f := newFailoverClient(t)
+					texts := numbers(64)
+					to := queue("q")
+					source := queue("q")
+					subscription := ""
+					switch from {
+					case "composite":
+						source = queue("q,other")
+					case "durable":
+						to, source, subscription = topic("t"), topic("t"), "d"
+					}
+					options := func(i *openwire.ConsumerInfo) {
+						i.PrefetchSize, i.SubscriptionName = 32, subscription
+					}
+					co := f.consume(source, options)
+					for i, text := range texts {
+						m := f.message(to, text)
+						m.GroupID = new(strconv.Itoa(i % 3))
+						f.mustRequest(m)
+					}
+					old := f.receive(co, texts[:32]...)
+					for _, d := range old[:rolledBack] { // the client removes some discarded messages from its record
+						delete(f.audit, fmt.Sprint(d.Message.MessageID.ProducerID, d.Message.MessageID.ProducerSequenceID))
+					}
+					f.failOver()
+					co = f.consume(source, options)
+					for i := 0; i < len(texts); i += x.batch {
+						got := f.receive(co, texts[i:i+x.batch]...)
+						if i < len(old) {
+							require.Equal(t, old[i].Message.MessageID.String(), got[0].Message.MessageID.String())
 						}
-						options := func(i *openwire.ConsumerInfo) {
-							i.PrefetchSize, i.SubscriptionName = 32, subscription
+						require.Equal(t, i < 3 && from != "durable", got[0].Message.GroupFirstForConsumer, "only queues have groups")
+						if i < len(old) && rolledBack == 0 && !x.transacted {
+							require.EqualValues(t, 1, got[0].RedeliveryCounter, "it may be a duplicate")
 						}
-						co := f.consume(source, options)
-						for i, text := range texts {
-							m := f.message(to, text)
-							m.GroupID = new(strconv.Itoa(i % 3))
-							f.mustRequest(m)
+						advanceClock(x.work)
+						var tx openwire.TransactionID
+						if x.transacted {
+							tx = begin(f.client, int64(i))
 						}
-						old := f.receive(co, texts[:32]...)
-						for _, d := range old[:rolledBack] { // the client removes some discarded messages from its record
-							delete(f.audit, fmt.Sprint(d.Message.MessageID.ProducerID, d.Message.MessageID.ProducerSequenceID))
+						co.ack(standard, got[0], got[x.batch-1], inTransaction(tx, int32(x.batch)))
+						if x.transacted {
+							require.IsType(t, &openwire.Response{}, finish(f.client, tx, onePhase))
 						}
-						f.failOver()
-						co = f.consume(source, options)
-						for i := 0; i < len(texts); i += x.batch {
-							got := f.receive(co, texts[i:i+x.batch]...)
-							if i < len(old) {
-								require.Equal(t, old[i].Message.MessageID.String(), got[0].Message.MessageID.String())
-							}
-							require.Equal(t, i < 3 && from != "durable", got[0].Message.GroupFirstForConsumer, "only queues have groups")
-							if i < len(old) && rolledBack == 0 && !x.transacted {
-								require.EqualValues(t, 1, got[0].RedeliveryCounter, "it may be a duplicate")
-							}
-							advanceClock(x.work)
-							var tx openwire.TransactionID
-							if x.transacted {
-								tx = begin(f.client, int64(i))
-							}
-							co.ack(standard, got[0], got[x.batch-1], inTransaction(tx, int32(x.batch)))
-							if x.transacted {
-								require.IsType(t, &openwire.Response{}, finish(f.client, tx, onePhase))
-							}
-						}
-						f.failOver()
-						f.consume(source, options)
-						f.consume(queue("DLQ.suppressed,DLQ"), nil)
-						f.wantNoFrames()
-					})
+					}
+					f.failOver()
+					f.consume(source, options)
+					f.consume(queue("DLQ.suppressed,DLQ"), nil)
+					f.wantNoFrames()
 				})
 			}
 		}
@@ -171,7 +164,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 }
 
 func TestProbingModeEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), numbers(40)...)
 		f.failOver()
@@ -191,7 +184,7 @@ func TestProbingModeEnds(t *testing.T) {
 // The client cannot detect that an alias is a duplicate.
 func TestAliasesAreMarkedRedeliveredOutsideTransactions(t *testing.T) {
 	for transacted, counter := range map[bool]int32{false: 1, true: 0} {
-		synctest.Test(t, func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
 			f := newFailoverClient(t)
 			f.send(queue("q"), "1", "2")
 			f.failOver()
@@ -208,7 +201,7 @@ func TestAliasesAreMarkedRedeliveredOutsideTransactions(t *testing.T) {
 // A client restores its consumers before its transactions. Its consumers must not withhold a message, because the
 // broker would then disconnect a client that may be closing.
 func TestRestoredTransactionLeadsToAliases(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), "1", "2")
 		old := f.receive(f.consume(queue("q"), nil), "1", "2")
@@ -231,7 +224,7 @@ func TestRestoredTransactionLeadsToAliases(t *testing.T) {
 // be neither committed nor left unacknowledged with that consumer.
 func TestWithheldProbeIsRedelivered(t *testing.T) {
 	for _, kind := range []int8{delivered, individual} {
-		synctest.Test(t, func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
 			f := newFailoverClient(t)
 			f.send(queue("q"), "1", "2")
 			f.failOver()
@@ -262,7 +255,7 @@ func TestWithheldProbeIsRedelivered(t *testing.T) {
 }
 
 func TestSuppressedDuplicatesDoNotCountAsAttempts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), "1")
 		f.receive(f.consume(queue("q"), nil), "1")
@@ -321,24 +314,22 @@ func TestRedeliveredFlagDoesNotCountAsAttempt(t *testing.T) {
 			"rejected after one of two attempts":      {"Delivery[2]", 1, 1},
 			"rejected after the only allowed attempt": {"Delivery[2]", 0, -1},
 		} {
-			t.Run(origin+"/"+name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					f := newFailoverClient(t)
-					prepare(f)
-					co := f.consume(queue("q"), nil)
-					d := f.receive(co, "1")[0]
-					require.EqualValues(t, 1, d.RedeliveryCounter)
-					co.ack(poison, nil, d, exhausted(x.stage, x.limit))
-					if x.counter >= 0 {
-						synctest.Wait()
-						require.Zero(t, f.log.Depth("DLQ"), "dead-lettered one attempt early")
-						d = f.receive(co, "1")[0]
-						require.Equal(t, x.counter, d.RedeliveryCounter)
-						co.ack(poison, nil, d, exhausted(x.stage, x.limit))
-					}
+			memnet.Run(t, origin+"/"+name, func(t *testing.T) {
+				f := newFailoverClient(t)
+				prepare(f)
+				co := f.consume(queue("q"), nil)
+				d := f.receive(co, "1")[0]
+				require.EqualValues(t, 1, d.RedeliveryCounter)
+				co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+				if x.counter >= 0 {
 					synctest.Wait()
-					require.Equal(t, 1, f.log.Depth("DLQ"))
-				})
+					require.Zero(t, f.log.Depth("DLQ"), "dead-lettered one attempt early")
+					d = f.receive(co, "1")[0]
+					require.Equal(t, x.counter, d.RedeliveryCounter)
+					co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+				}
+				synctest.Wait()
+				require.Equal(t, 1, f.log.Depth("DLQ"))
 			})
 		}
 	}
@@ -346,7 +337,7 @@ func TestRedeliveredFlagDoesNotCountAsAttempt(t *testing.T) {
 
 // A delivery that the application left unacknowledged counts as an attempt.
 func TestFailedDeliveryCountsAsAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		f.send(queue("q"), "1")
 		co := f.consume(queue("q"), nil)
@@ -361,7 +352,7 @@ func TestFailedDeliveryCountsAsAttempt(t *testing.T) {
 // Messages with one ID, such as the dead letters of a composite send, are suppressed without
 // any failover.
 func TestCopiesWithSameIDAreDelivered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := newFailoverClient(t)
 		m := f.message(queue("q"), "copy")
 		for range 4 {
@@ -417,19 +408,17 @@ func TestAliasesAcrossTwoFailovers(t *testing.T) {
 			require.IsType(t, &openwire.ExceptionResponse{}, xa(f, co, got))
 		}, []string{"1", "2", "3"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := newFailoverClient(t)
-				f.send(queue("q"), "1", "2", "3")
-				f.receive(f.consume(queue("q"), nil), "1", "2", "3")
-				advanceClock(time.Second) // broker sequences come from the clock
-				f.failOver()
-				co := f.consume(queue("q"), nil)
-				x.run(t, f, co, f.receive(co, "1", "2", "3"))
-				f.failOver()
-				require.Equal(t, len(x.left), f.log.Depth("q"))
-				f.receive(f.consume(queue("q"), nil), x.left...)
-			})
+		memnet.Run(t, name, func(t *testing.T) {
+			f := newFailoverClient(t)
+			f.send(queue("q"), "1", "2", "3")
+			f.receive(f.consume(queue("q"), nil), "1", "2", "3")
+			advanceClock(time.Second) // broker sequences come from the clock
+			f.failOver()
+			co := f.consume(queue("q"), nil)
+			x.run(t, f, co, f.receive(co, "1", "2", "3"))
+			f.failOver()
+			require.Equal(t, len(x.left), f.log.Depth("q"))
+			f.receive(f.consume(queue("q"), nil), x.left...)
 		})
 	}
 }

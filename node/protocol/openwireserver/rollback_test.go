@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
@@ -45,7 +46,7 @@ func newWorker(t *testing.T, from, to openwire.Destination) *worker {
 // forEachSource runs a test with a consumer of the queue "in", and with a consumer of several queues.
 func forEachSource(t *testing.T, name string, test func(t *testing.T, w *worker)) {
 	for _, from := range []string{"in", "in,other"} {
-		t.Run(name+"/"+from, func(t *testing.T) { test(t, newWorker(t, queue(from), queue("in"))) })
+		memnet.Run(t, name+"/"+from, func(t *testing.T) { test(t, newWorker(t, queue(from), queue("in"))) })
 	}
 }
 
@@ -240,14 +241,16 @@ func TestNoticedRollbackLeavesMessagesWithTheConsumer(t *testing.T) {
 
 // The broker has no copy of a message that it has delivered to a non-durable subscriber.
 func TestOutsideRollbackMakesTopicSubscriberRedeliver(t *testing.T) {
-	w := newWorker(t, topic("t"), topic("t"))
-	w.work(1, 0, 0)
-	w.must(w.c, 1, prepare)
-	w.rollBackAsOperator()
-	w.work(2, 0, 1)
-	require.False(t, succeeds(w.c, 2, onePhase))
-	w.work(3, 0, 0)
-	w.must(w.c, 3, onePhase)
+	memnet.Test(t, func(t *testing.T) {
+		w := newWorker(t, topic("t"), topic("t"))
+		w.work(1, 0, 0)
+		w.must(w.c, 1, prepare)
+		w.rollBackAsOperator()
+		w.work(2, 0, 1)
+		require.False(t, succeeds(w.c, 2, onePhase))
+		w.work(3, 0, 0)
+		w.must(w.c, 3, onePhase)
+	})
 }
 
 // With nonBlockingRedelivery, a range can enclose a message that still waits for its redelivery.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -26,31 +27,35 @@ func serveWithSlowPolicy(t *testing.T, slow policy.SlowSubscriber) (*broker.Brok
 // A DUPS_OK_ACKNOWLEDGE consumer acknowledges after half of its prefetch. Its
 // unacknowledged messages must not fill the backlog before that.
 func TestDeliveredTopicMessagesDoNotBlockProducers(t *testing.T) {
-	b, address := serveWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Timeout: time.Second})
-	c := dial(t, address, nil)
-	p := dial(t, address, nil)
-	co := c.consume(topic("t"), nil)
-	text := strings.Repeat("x", 10_000)
-	var all []*openwire.MessageDispatch
-	for range 50 {
-		p.send(topic("t"), text)
-		all = append(all, co.want(text)...)
-	}
-	co.ack(2, all[0], all[24], nil)
-	co.closeConsumer(0)
-	require.Zero(t, b.Stats().MemoryBytes)
-	require.Zero(t, b.Stats().Dropped)
+	memnet.Test(t, func(t *testing.T) {
+		b, address := serveWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Timeout: time.Second})
+		c := dial(t, address, nil)
+		p := dial(t, address, nil)
+		co := c.consume(topic("t"), nil)
+		text := strings.Repeat("x", 10_000)
+		var all []*openwire.MessageDispatch
+		for range 50 {
+			p.send(topic("t"), text)
+			all = append(all, co.want(text)...)
+		}
+		co.ack(2, all[0], all[24], nil)
+		co.closeConsumer(0)
+		require.Zero(t, b.Stats().MemoryBytes)
+		require.Zero(t, b.Stats().Dropped)
+	})
 }
 
 func TestTimedOutTopicSendThrows(t *testing.T) {
-	_, address := serveWithSlowPolicy(t, policy.SlowSubscriber{
-		Action:   policy.Block,
-		Messages: 1,
-		Timeout:  time.Millisecond,
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serveWithSlowPolicy(t, policy.SlowSubscriber{
+			Action:   policy.Block,
+			Messages: 1,
+			Timeout:  time.Millisecond,
+		})
+		c := dial(t, address, nil)
+		p := dial(t, address, nil)
+		c.consume(topic("t"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
+		p.send(topic("t"), "0", "1")
+		p.wantException("ResourceAllocationException", p.message(topic("t"), "2"))
 	})
-	c := dial(t, address, nil)
-	p := dial(t, address, nil)
-	c.consume(topic("t"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
-	p.send(topic("t"), "0", "1")
-	p.wantException("ResourceAllocationException", p.message(topic("t"), "2"))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/openwire"
 )
@@ -33,7 +34,7 @@ func TestTransactionAcrossFailover(t *testing.T) {
 		"single queue":    queue("in"),
 		"composite queue": queue("in,other"),
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
 			c := dial(t, address, asReconnect(dial(t, address, nil)))
@@ -104,7 +105,7 @@ func TestRangeAckWithStaleCopies(t *testing.T) {
 			"XA":         {"in", true, 0},
 			"clock skew": {"in", false, math.MaxInt64 / 2},
 		} {
-			t.Run(name+"/"+variant, func(t *testing.T) {
+			memnet.Run(t, name+"/"+variant, func(t *testing.T) {
 				if v.xa && name == "stale copy between new deliveries" {
 					t.Skip("the count of an XA range may include an earlier range")
 				}
@@ -147,7 +148,7 @@ func TestReorderedRangeBeforeTheFirstFailover(t *testing.T) {
 		"consumed 2, 1, 3": {2, 3, 3},
 		"consumed 1, 3":    {1, 3, 2},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
 			c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
@@ -164,35 +165,39 @@ func TestReorderedRangeBeforeTheFirstFailover(t *testing.T) {
 
 // A client that gives up on a range with stale copies also discards the new deliveries in it.
 func TestStalePoisonRangeIsRedelivered(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	c.send(queue("q"), "1", "2", "3")
-	co := c.consume(queue("q"), nil)
-	got := co.want("1", "2", "3")
-	c.write(&openwire.MessageAck{
-		ConsumerID:     co.info.ConsumerID,
-		AckType:        poison,
-		MessageCount:   3,
-		FirstMessageID: staleCopy(got[0], 1).Message.MessageID,
-		LastMessageID:  got[2].Message.MessageID,
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		c.send(queue("q"), "1", "2", "3")
+		co := c.consume(queue("q"), nil)
+		got := co.want("1", "2", "3")
+		c.write(&openwire.MessageAck{
+			ConsumerID:     co.info.ConsumerID,
+			AckType:        poison,
+			MessageCount:   3,
+			FirstMessageID: staleCopy(got[0], 1).Message.MessageID,
+			LastMessageID:  got[2].Message.MessageID,
+		})
+		c.wantClosed()
+		dial(t, address, asReconnect(c)).consume(queue("q"), nil).want("1", "2", "3")
+		require.Zero(t, log.Depth("DLQ"))
 	})
-	c.wantClosed()
-	dial(t, address, asReconnect(c)).consume(queue("q"), nil).want("1", "2", "3")
-	require.Zero(t, log.Depth("DLQ"))
 }
 
 // Client-acknowledge and dups-ok sessions have no transaction to roll back.
 func TestStaleRangeOutsideATransaction(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, asReconnect(dial(t, address, nil)))
-	c.send(queue("q"), "1", "2", "3", "4")
-	co := c.consume(queue("q"), nil)
-	got := co.want("1", "2", "3", "4")
-	co.ack(standard, staleCopy(got[0], 1), staleCopy(got[2], 3), counting(3))
-	require.Equal(t, 4, log.Depth("q"))
-	co.ack(standard, staleCopy(got[3], 1), got[1], counting(3))
-	co.closeConsumer(0)
-	c.consume(queue("q"), nil).want("3", "4")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		c.send(queue("q"), "1", "2", "3", "4")
+		co := c.consume(queue("q"), nil)
+		got := co.want("1", "2", "3", "4")
+		co.ack(standard, staleCopy(got[0], 1), staleCopy(got[2], 3), counting(3))
+		require.Equal(t, 4, log.Depth("q"))
+		co.ack(standard, staleCopy(got[3], 1), got[1], counting(3))
+		co.closeConsumer(0)
+		c.consume(queue("q"), nil).want("3", "4")
+	})
 }

@@ -2,13 +2,13 @@ package openwireserver_test
 
 import (
 	"bufio"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/jms/primitive"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestJMSValuesCannotBreakSTOMPFrames(t *testing.T) {
 	const hostile = "a\x00MESSAGE\nforged:1\r\n\nb"
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
-		t.Run(version, func(t *testing.T) {
+		memnet.Run(t, version, func(t *testing.T) {
 			s := serveBoth(t, 0)
 			producer := dial(t, s.openwire, nil)
 			m := producer.message(queue("q"), "body")
@@ -35,7 +35,7 @@ func TestJMSValuesCannotBreakSTOMPFrames(t *testing.T) {
 			})
 			producer.mustRequest(m)
 
-			nc, err := net.Dial("tcp", s.stomp)
+			nc, err := memnet.Dial(t, s.stomp)
 			require.NoError(t, err)
 			defer nc.Close()
 			require.NoError(t, nc.SetDeadline(time.Now().Add(patience)))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -13,46 +14,48 @@ import (
 )
 
 func TestXA(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	xid := openwire.TransactionID{
-		Kind:                openwire.XATransactionID,
-		FormatID:            -7,
-		GlobalTransactionID: "g\x00\xff",
-		BranchQualifier:     "b",
-	}
-	start := func(c *client) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		xid := openwire.TransactionID{
+			Kind:                openwire.XATransactionID,
+			FormatID:            -7,
+			GlobalTransactionID: "g\x00\xff",
+			BranchQualifier:     "b",
+		}
+		start := func(c *client) {
+			c.write(&openwire.TransactionInfo{TransactionID: xid})
+			m := c.message(queue("q"), "x")
+			m.TransactionID = xid
+			c.write(m)
+			require.IsType(t, &openwire.Response{}, finish(c, xid, end))
+		}
+		start(c)
+		require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+			TransactionID: xid,
+			Operation:     commit,
+		}).Message, " xaErrorCode:-6")
+		require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result)
+		c.nc.Close()
+
+		c = dial(t, address, nil)
+		require.Equal(t, []openwire.Structure{&xid}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
+		start(c)
+		require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "a failover client repeats all")
+		require.Zero(t, log.Depth("q"))
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, xid, commit))
+		c.consume(queue("q"), nil).want("x")
+		require.Equal(t, 1, log.Depth("q"))
+		require.Equal(t, []openwire.Structure{}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
+		require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+			TransactionID: xid,
+			Operation:     commit,
+		}).Message, " xaErrorCode:-4")
+
 		c.write(&openwire.TransactionInfo{TransactionID: xid})
-		m := c.message(queue("q"), "x")
-		m.TransactionID = xid
-		c.write(m)
-		require.IsType(t, &openwire.Response{}, finish(c, xid, end))
-	}
-	start(c)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
-		TransactionID: xid,
-		Operation:     commit,
-	}).Message, " xaErrorCode:-6")
-	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result)
-	c.nc.Close()
-
-	c = dial(t, address, nil)
-	require.Equal(t, []openwire.Structure{&xid}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	start(c)
-	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "a failover client repeats all")
-	require.Zero(t, log.Depth("q"))
-	require.IsType(t, &openwire.IntegerResponse{}, finish(c, xid, commit))
-	c.consume(queue("q"), nil).want("x")
-	require.Equal(t, 1, log.Depth("q"))
-	require.Equal(t, []openwire.Structure{}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
-		TransactionID: xid,
-		Operation:     commit,
-	}).Message, " xaErrorCode:-4")
-
-	c.write(&openwire.TransactionInfo{TransactionID: xid})
-	require.EqualValues(t, 3, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "there is nothing in it")
+		require.EqualValues(t, 3, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "there is nothing in it")
+	})
 }
 
 var branch = openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: "g", BranchQualifier: "b"}
@@ -69,25 +72,27 @@ func (c *client) sendInXA(to openwire.Destination, text string) {
 
 // A transaction manager can roll back on another connection while the prepare waits for a full queue.
 func TestRollbackEndsWaitingPrepare(t *testing.T) {
-	log := brokertest.NewLog()
-	b := log.Broker(t, func(cfg *broker.Config) {
-		cfg.Policies = brokertest.Policies(func(p *policy.Policy) {
-			p.Limits = policy.Limits{Messages: 1, Wait: policy.Unlimited}
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, func(cfg *broker.Config) {
+			cfg.Policies = brokertest.Policies(func(p *policy.Policy) {
+				p.Limits = policy.Limits{Messages: 1, Wait: policy.Unlimited}
+			})
 		})
-	})
-	_, address := serve(t, log, func(cfg *connector.Config, _ *connector.Listener) { cfg.Broker = b })
-	c := dial(t, address, nil)
-	c.send(queue("q"), "fills the queue")
-	c.sendInXA(queue("q"), "waits")
-	request := &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}
-	request.ResponseRequired = true
-	c.write(request)
-	prepareID := c.last
-	finish(c, openwire.TransactionID{}, recovery) // the response shows that the prepare was read
+		_, address := serve(t, log, func(cfg *connector.Config, _ *connector.Listener) { cfg.Broker = b })
+		c := dial(t, address, nil)
+		c.send(queue("q"), "fills the queue")
+		c.sendInXA(queue("q"), "waits")
+		request := &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}
+		request.ResponseRequired = true
+		c.write(request)
+		prepareID := c.last
+		finish(c, openwire.TransactionID{}, recovery) // the response shows that the prepare was read
 
-	require.IsType(t, &openwire.IntegerResponse{}, finish(dial(t, address, nil), branch, rollback))
-	failure := c.answer(prepareID).(*openwire.ExceptionResponse)
-	require.Contains(t, failure.Exception.Message, " xaErrorCode:100")
+		require.IsType(t, &openwire.IntegerResponse{}, finish(dial(t, address, nil), branch, rollback))
+		failure := c.answer(prepareID).(*openwire.ExceptionResponse)
+		require.Contains(t, failure.Exception.Message, " xaErrorCode:100")
+	})
 }
 
 // A transaction manager can share one transaction between two connections to the same broker, and
@@ -97,7 +102,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		"two-phase commit": {prepare, commit},
 		"one-phase commit": {onePhase},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
 			a := dial(t, address, nil)
@@ -118,7 +123,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 			require.Zero(t, log.Depth("in"))
 		})
 	}
-	t.Run("a refused branch prevents the commit", func(t *testing.T) {
+	memnet.Run(t, "a refused branch prevents the commit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a := dial(t, address, nil)
 		b := dial(t, address, nil)
@@ -131,7 +136,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
 		a.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})
 	})
-	t.Run("replayed branches are rolled back at the limit", func(t *testing.T) {
+	memnet.Run(t, "replayed branches are rolled back at the limit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		c := dial(t, address, asReconnect(dial(t, address, nil)))
 		old := branch
@@ -144,7 +149,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		old.FormatID = 1
 		c.wantException("XAException", &openwire.TransactionInfo{TransactionID: old, Operation: prepare})
 	})
-	t.Run("the transaction ends with the connection that began it", func(t *testing.T) {
+	memnet.Run(t, "the transaction ends with the connection that began it", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a := dial(t, address, nil)
 		b := dial(t, address, nil)
@@ -164,17 +169,19 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 }
 
 func TestXACompletionFailureIsRetryable(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	c.sendInXA(queue("q"), "x")
-	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, prepare))
-	log.FailProposals(broker.ErrDiskFull)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
-		TransactionID: branch,
-		Operation:     commit,
-	}).Message, " xaErrorCode:-7", "it is not rolled back")
-	log.FailProposals(nil)
-	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
-	c.consume(queue("q"), nil).want("x")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.sendInXA(queue("q"), "x")
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, prepare))
+		log.FailProposals(broker.ErrDiskFull)
+		require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+			TransactionID: branch,
+			Operation:     commit,
+		}).Message, " xaErrorCode:-7", "it is not rolled back")
+		log.FailProposals(nil)
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
+		c.consume(queue("q"), nil).want("x")
+	})
 }
