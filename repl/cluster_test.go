@@ -3,27 +3,29 @@ package repl_test
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/repl/wire"
 	"baton/store/record"
 )
 
-// deadline bounds every wait. It is long because the machine may be busy.
+// deadline bounds every wait.
 const deadline = time.Minute
 
 // silence is the failure detection timeout in tests that do not test failure detection. It exceeds
-// deadline, so a busy machine cannot trigger it.
+// deadline, so no wait can trigger it.
 const silence = 2 * deadline
 
 // journal records callbacks by name.
@@ -97,13 +99,6 @@ func newNode(t testing.TB, name string) *node {
 // newNodeWithTimeout returns a node that drops followers after deadAfter of silence.
 func newNodeWithTimeout(t testing.TB, name string, deadAfter time.Duration) *node {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	return newNodeAt(t, name, ln, deadAfter)
-}
-
-func newNodeAt(t testing.TB, name string, ln net.Listener, deadAfter time.Duration) *node {
-	t.Helper()
 	n := &node{
 		t:         t,
 		log:       newMemLog(),
@@ -111,7 +106,7 @@ func newNodeAt(t testing.TB, name string, ln net.Listener, deadAfter time.Durati
 		deadAfter: deadAfter,
 		id:        repl.Identity{ClusterID: "c1", Node: name, Incarnation: name + "-a", Token: []byte("secret")},
 	}
-	n.serve(ln)
+	n.serve(memnet.Listen(t))
 	t.Cleanup(n.shutdown)
 	return n
 }
@@ -128,6 +123,10 @@ func (n *node) serve(ln net.Listener) {
 		},
 	})
 	require.NoError(n.t, err)
+}
+
+func (n *node) dial(ctx context.Context, address string) (net.Conn, error) {
+	return memnet.For(n.t).Dial(ctx, "tcp", address)
 }
 
 func (n *node) shutdown() {
@@ -204,6 +203,7 @@ func (n *node) follow(l *node, epoch record.Epoch, change ...func(*repl.Follower
 		Identity:          n.id,
 		Leader:            l.id.Node,
 		Address:           l.server.Addr().String(),
+		Dial:              n.dial,
 		Epoch:             epoch,
 		Log:               n.log,
 		Seal:              n.Seal,
@@ -274,10 +274,11 @@ func result(t testing.TB, c <-chan error) error {
 	}
 }
 
-// requirePending waits until ready returns true, and then checks that c has no result yet.
+// requirePending waits until ready returns true and all nodes are idle, and then checks that c has no result yet.
 func requirePending(t testing.TB, c <-chan error, ready func() bool) {
 	t.Helper()
 	eventually(t, ready, "ready")
+	synctest.Wait()
 	select {
 	case err := <-c:
 		t.Fatalf("came too early: %v", err)
@@ -291,25 +292,4 @@ func sameLogs(t testing.TB, nodes ...*node) {
 		eventually(t, func() bool { return bytes.Equal(n.log.Bytes(), nodes[0].log.Bytes()) },
 			"log of %s equals that of %s", n.id.Node, nodes[0].id.Node)
 	}
-}
-
-// checkGoroutines fails the test if goroutines of this module outlive it. It
-// must be called first, so that its cleanup runs last.
-func checkGoroutines(t testing.TB) {
-	t.Cleanup(func() {
-		eventually(t, func() bool { return !strings.Contains(stacks(), "/repl.") },
-			"goroutines gone:\n%s", stacks())
-	})
-}
-
-func stacks() string {
-	buf := make([]byte, 1<<20)
-	all := string(buf[:runtime.Stack(buf, true)])
-	var ours []string
-	for g := range strings.SplitSeq(all, "\n\n") {
-		if strings.Contains(g, "/repl.") && !strings.Contains(g, "stacks(") {
-			ours = append(ours, g)
-		}
-	}
-	return strings.Join(ours, "\n\n")
 }

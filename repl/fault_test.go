@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,13 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/repl/wire"
 	"baton/store/record"
 )
-
-var errRefusedDial = syscall.ECONNREFUSED
 
 const shortSilence = 500 * time.Millisecond
 
@@ -34,65 +32,68 @@ func (n *node) kill() {
 }
 
 func TestFollowerCatchesUpAfterReconnect(t *testing.T) {
-	checkGoroutines(t)
-	a, b, c := startThreeNodes(t)
-	<-a.leader.Ready()
-	c.follower.Stop()
-	body := strings.Repeat("x", 100<<10)
-	for range 50 {
-		a.mustCommit(body)
-	}
-	before := a.journal.count("catch up n3")
-	c.follow(a, 1)
-	for range 20 {
-		a.mustCommit(body) // producers continue meanwhile
-	}
-	sameLogs(t, a, b, c)
-	require.Equal(t, before+1, a.journal.count("catch up n3"))
-	eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "in sync again")
-	require.Empty(t, c.log.Truncations())
+	memnet.Test(t, func(t *testing.T) {
+		a, b, c := startThreeNodes(t)
+		<-a.leader.Ready()
+		c.follower.Stop()
+		body := strings.Repeat("x", 100<<10)
+		for range 50 {
+			a.mustCommit(body)
+		}
+		before := a.journal.count("catch up n3")
+		c.follow(a, 1)
+		for range 20 {
+			a.mustCommit(body) // producers continue meanwhile
+		}
+		sameLogs(t, a, b, c)
+		require.Equal(t, before+1, a.journal.count("catch up n3"))
+		eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "in sync again")
+		require.Empty(t, c.log.Truncations())
+	})
 }
 
 func TestShortCatchUpIsReported(t *testing.T) {
-	a, b, c := startThreeNodes(t)
-	<-a.leader.Ready()
-	c.follower.Stop()
-	require.Zero(t, a.journal.count("catch up"), "the epoch-start record alone is no catch-up")
-	a.mustCommit("missed")
-	c.follow(a, 1)
-	sameLogs(t, a, b, c)
-	require.NotZero(t, a.journal.count("catch up n3"))
+	memnet.Test(t, func(t *testing.T) {
+		a, b, c := startThreeNodes(t)
+		<-a.leader.Ready()
+		c.follower.Stop()
+		require.Zero(t, a.journal.count("catch up"), "the epoch-start record alone is no catch-up")
+		a.mustCommit("missed")
+		c.follow(a, 1)
+		sameLogs(t, a, b, c)
+		require.NotZero(t, a.journal.count("catch up n3"))
+	})
 }
 
 func TestFollowerTruncatesDivergentTail(t *testing.T) {
-	checkGoroutines(t)
-	a, b, c := startThreeNodes(t)
-	a.mustCommit("committed")
-	sameLogs(t, a, b, c)
-	common := a.log.Positions().Append
-	b.follower.Stop()
-	c.follower.Stop()
-	lost := a.propose("never left the node")
-	lostToo := a.propose("nor did this")
-	a.leader.Stop(nil)
-	require.ErrorIs(t, result(t, lost), repl.ErrInDoubt)
-	require.ErrorIs(t, result(t, lostToo), repl.ErrStopped)
-	tail := a.log.Positions().Append
+	memnet.Test(t, func(t *testing.T) {
+		a, b, c := startThreeNodes(t)
+		a.mustCommit("committed")
+		sameLogs(t, a, b, c)
+		common := a.log.Positions().Append
+		b.follower.Stop()
+		c.follower.Stop()
+		lost := a.propose("never left the node")
+		lostToo := a.propose("nor did this")
+		a.leader.Stop(nil)
+		require.ErrorIs(t, result(t, lost), repl.ErrInDoubt)
+		require.ErrorIs(t, result(t, lostToo), repl.ErrStopped)
+		tail := a.log.Positions().Append
 
-	b.lead(2, []*node{a, c})
-	c.follow(b, 2)
-	b.mustCommit("a newer history")
-	a.follow(b, 2)
-	sameLogs(t, b, a, c)
-	a.journal.wait(t, fmt.Sprintf("truncated %d %d 1", tail, common))
-	require.Len(t, a.log.Truncations(), 1)
-	require.Empty(t, c.log.Truncations())
-	require.Empty(t, b.log.Truncations())
+		b.lead(2, []*node{a, c})
+		c.follow(b, 2)
+		b.mustCommit("a newer history")
+		a.follow(b, 2)
+		sameLogs(t, b, a, c)
+		a.journal.wait(t, fmt.Sprintf("truncated %d %d 1", tail, common))
+		require.Len(t, a.log.Truncations(), 1)
+		require.Empty(t, c.log.Truncations())
+		require.Empty(t, b.log.Truncations())
+	})
 }
 
 func TestStaleLeaderCommitsNothing(t *testing.T) {
-	checkGoroutines(t)
-	t.Run("a follower seals a higher epoch while it is connected", func(t *testing.T) {
+	memnet.Run(t, "a follower seals a higher epoch while it is connected", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
@@ -110,7 +111,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.Equal(t, 1, b.journal.count("fenced"))
 		c.journal.wait(t, "fenced 2") // the old leader reports why it no longer leads
 	})
-	t.Run("the leader resumes after both followers sealed and disconnected", func(t *testing.T) {
+	memnet.Run(t, "the leader resumes after both followers sealed and disconnected", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		for _, n := range []*node{b, c} {
@@ -123,7 +124,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		err := result(t, a.propose("too late"))
 		require.ErrorIs(t, err, repl.ErrFenced)
 	})
-	t.Run("a follower of a newer epoch fences the old leader", func(t *testing.T) {
+	memnet.Run(t, "a follower of a newer epoch fences the old leader", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		b.follower.Stop()
 		c.follower.Stop()
@@ -134,7 +135,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.ErrorIs(t, a.leader.Err(), repl.ErrFenced)
 		require.Zero(t, c.journal.count("truncated"))
 	})
-	t.Run("a frame of an older epoch is never appended", func(t *testing.T) {
+	memnet.Run(t, "a frame of an older epoch is never appended", func(t *testing.T) {
 		b := newNode(t, "n2")
 		require.NoError(t, b.Seal(5))
 		a := newNode(t, "n1")
@@ -145,7 +146,7 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 		require.Zero(t, b.log.Positions().Append)
 		require.EqualValues(t, 5, b.Sealed())
 	})
-	t.Run("an unauthenticated hello does not fence the leader", func(t *testing.T) {
+	memnet.Run(t, "an unauthenticated hello does not fence the leader", func(t *testing.T) {
 		a, _, _ := startThreeNodes(t)
 		evil := newNode(t, "n2")
 		evil.id.Token = []byte("guess")
@@ -157,16 +158,17 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 }
 
 func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	b := newNode(t, "n2")
-	a.lead(7, []*node{b})
-	b.follow(a, 6)
-	b.journal.wait(t, "fenced 7")
-	<-b.follower.Done()
-	require.True(t, b.follower.Status().Ended)
-	require.Zero(t, b.log.Positions().Append)
-	require.Zero(t, a.journal.count("fenced"), "a lower epoch does not bother a leader")
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
+		a.lead(7, []*node{b})
+		b.follow(a, 6)
+		b.journal.wait(t, "fenced 7")
+		<-b.follower.Done()
+		require.True(t, b.follower.Status().Ended)
+		require.Zero(t, b.log.Positions().Append)
+		require.Zero(t, a.journal.count("fenced"), "a lower epoch does not bother a leader")
+	})
 }
 
 // TestSecondSessionCountsOnce has five replicas, so that a node counted twice
@@ -174,87 +176,100 @@ func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 // The role loop may seal a higher epoch after a link has read the seal and before the link
 // seals its own epoch. That fences the link and is not a log failure.
 func TestConcurrentHigherSealFencesFollower(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	b := newNode(t, "n2")
-	a.lead(2, []*node{b})
-	b.follow(a, 2, func(c *repl.FollowerConfig) {
-		seal := c.Seal
-		c.Seal = func(e record.Epoch) error {
-			require.NoError(t, b.Seal(3))
-			return seal(e)
-		}
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
+		a.lead(2, []*node{b})
+		b.follow(a, 2, func(c *repl.FollowerConfig) {
+			seal := c.Seal
+			c.Seal = func(e record.Epoch) error {
+				require.NoError(t, b.Seal(3))
+				return seal(e)
+			}
+		})
+		b.journal.wait(t, "fenced 3")
+		<-b.follower.Done()
+		require.NotContains(t, b.journal.all(), "log failed")
 	})
-	b.journal.wait(t, "fenced 3")
-	<-b.follower.Done()
-	require.NotContains(t, b.journal.all(), "log failed")
 }
 
 func TestSecondSessionCountsOnce(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	b := newNode(t, "n2")
-	twin := newNode(t, "n2")
-	c := newNode(t, "n3")
-	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) {
-		cfg.Membership.Replicas = 5
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
+		twin := newNode(t, "n2")
+		c := newNode(t, "n3")
+		a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) {
+			cfg.Membership.Replicas = 5
+		})
+		b.follow(a, 1)
+		b.journal.wait(t, "in sync")
+		twin.follow(a, 1)
+		b.journal.wait(t, "link lost")
+		twin.journal.wait(t, "in sync")
+		out := a.propose("x")
+		end := a.log.Positions().Append
+		requirePending(t, out, func() bool {
+			f := a.leader.Status().Followers[0]
+			return f.Node == "n2" && f.Flushed == end
+		})
+		twin.follower.Stop()
+		c.follow(a, 1)
+		require.NoError(t, result(t, out), "a third node makes the quorum")
 	})
-	b.follow(a, 1)
-	b.journal.wait(t, "in sync")
-	twin.follow(a, 1)
-	b.journal.wait(t, "link lost")
-	twin.journal.wait(t, "in sync")
-	out := a.propose("x")
-	end := a.log.Positions().Append
-	requirePending(t, out, func() bool {
-		f := a.leader.Status().Followers[0]
-		return f.Node == "n2" && f.Flushed == end
-	})
-	twin.follower.Stop()
-	c.follow(a, 1)
-	require.NoError(t, result(t, out), "a third node makes the quorum")
 }
 
 func TestLearnerVotesOnlyAfterPromotion(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	b := newNode(t, "n2")
-	c := newNode(t, "n3")
-	b.id.Incarnation = "replaced-disk"
-	a.lead(1, []*node{c}, func(cfg *repl.LeaderConfig) { cfg.Membership.Members["n2"] = "n2-a" })
-	b.follow(a, 1)
-	a.journal.wait(t, "attached n2 voter=false")
-	out := a.propose("x")
-	end := a.log.Positions().Append
-	requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
-	require.Zero(t, a.journal.count("learner"), "nothing is committed that it could have caught up with")
-	require.False(t, a.leader.Status().Quorum.OK)
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
+		c := newNode(t, "n3")
+		b.id.Incarnation = "replaced-disk"
+		a.lead(1, []*node{c}, func(cfg *repl.LeaderConfig) { cfg.Membership.Members["n2"] = "n2-a" })
+		b.follow(a, 1)
+		a.journal.wait(t, "attached n2 voter=false")
+		out := a.propose("x")
+		end := a.log.Positions().Append
+		requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
+		require.Zero(t, a.journal.count("learner"), "nothing is committed that it could have caught up with")
+		require.False(t, a.leader.Status().Quorum.OK)
 
-	c.follow(a, 1)
-	require.NoError(t, result(t, out))
-	a.journal.wait(t, "learner n2 replaced-disk")
-	c.follower.Stop()
-	a.journal.wait(t, "lost n3")
-	out = a.propose("y")
-	end = a.log.Positions().Append
-	requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
-	a.leader.SetVoter("n2", "replaced-disk")
-	require.NoError(t, result(t, out))
-	require.True(t, a.leader.Status().Followers[0].Voter)
+		c.follow(a, 1)
+		require.NoError(t, result(t, out))
+		a.journal.wait(t, "learner n2 replaced-disk")
+		c.follower.Stop()
+		a.journal.wait(t, "lost n3")
+		out = a.propose("y")
+		end = a.log.Positions().Append
+		requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
+		a.leader.SetVoter("n2", "replaced-disk")
+		require.NoError(t, result(t, out))
+		require.True(t, a.leader.Status().Followers[0].Voter)
 
-	t.Run("the replaced incarnation no longer votes", func(t *testing.T) {
+		// The replaced incarnation no longer votes.
 		old := newNode(t, "n2")
 		b.follower.Stop()
 		old.follow(a, 1)
 		old.journal.wait(t, "in sync")
-		out := a.propose("z")
-		end := a.log.Positions().Append
+		out = a.propose("z")
+		end = a.log.Positions().Append
 		requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
 		old.follower.Stop()
 		c.follow(a, 1)
 		require.NoError(t, result(t, out))
+
+		// A member that registers during the epoch can replicate.
+		late := newNode(t, "n7")
+		late.follow(a, 1)
+		late.journal.wait(t, "refused stranger")
+		a.leader.SetVoter("n7", "")
+		late.journal.wait(t, "in sync")
+		a.journal.wait(t, "learner n7 n7-a")
 	})
-	t.Run("the replaced incarnation does not vote during the promotion", func(t *testing.T) {
+}
+
+func TestReplacedIncarnationDoesNotVoteDuringPromotion(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		x := newNode(t, "n1")
 		y := newNode(t, "n3")
 		old := newNode(t, "n2")
@@ -278,19 +293,9 @@ func TestLearnerVotesOnlyAfterPromotion(t *testing.T) {
 		x.leader.SetVoter("n2", "n2-a")
 		require.NoError(t, result(t, out))
 	})
-	t.Run("a member that registers during the epoch can replicate", func(t *testing.T) {
-		late := newNode(t, "n7")
-		late.follow(a, 1)
-		late.journal.wait(t, "refused stranger")
-		a.leader.SetVoter("n7", "")
-		late.journal.wait(t, "in sync")
-		a.journal.wait(t, "learner n7 n7-a")
-	})
 }
 
 func TestRefusals(t *testing.T) {
-	checkGoroutines(t)
-	a, _, _ := startThreeNodes(t)
 	for name, c := range map[string]struct {
 		change  func(*node)
 		refused string
@@ -306,7 +311,8 @@ func TestRefusals(t *testing.T) {
 		"no token":                {func(n *node) { n.id.Token = nil }, "refused wrong token: nodes n2 and n1"},
 		"invalid log description": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower has epoch 1"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
+			a, _, _ := startThreeNodes(t)
 			n := newNode(t, "n2")
 			c.change(n)
 			n.follow(a, 1)
@@ -318,13 +324,13 @@ func TestRefusals(t *testing.T) {
 			// The follower keeps reconnecting, and follows once the cause is removed.
 		})
 	}
-	t.Run("wrong node at the address", func(t *testing.T) {
+	memnet.Run(t, "wrong node at the address", func(t *testing.T) {
 		n := newNode(t, "n2")
 		other := newNode(t, "n3")
 		n.follow(other, 1, func(c *repl.FollowerConfig) { c.Leader = "n1" })
 		n.journal.wait(t, "refused wrong node: node n2 tried to connect to node n1 but reached node n3")
 	})
-	t.Run("the follower connects once its peer becomes the leader", func(t *testing.T) {
+	memnet.Run(t, "the follower connects once its peer becomes the leader", func(t *testing.T) {
 		n := newNode(t, "n2")
 		other := newNode(t, "n1")
 		require.NoError(t, other.Seal(1))
@@ -333,7 +339,7 @@ func TestRefusals(t *testing.T) {
 		other.lead(1, []*node{n})
 		n.journal.wait(t, "in sync")
 	})
-	t.Run("nodes without a token can connect", func(t *testing.T) {
+	memnet.Run(t, "nodes without a token can connect", func(t *testing.T) {
 		n := newNode(t, "n2")
 		other := newNode(t, "n1")
 		n.id.Token, other.id.Token = nil, []byte{}
@@ -341,7 +347,7 @@ func TestRefusals(t *testing.T) {
 		n.follow(other, 1)
 		n.journal.wait(t, "in sync")
 	})
-	t.Run("the follower needs records that the leader has deleted", func(t *testing.T) {
+	memnet.Run(t, "the follower needs records that the leader has deleted", func(t *testing.T) {
 		n := newNode(t, "n2")
 		other := newNode(t, "n1")
 		other.lead(1, []*node{n})
@@ -362,7 +368,6 @@ func fill(t *testing.T, n *node, epoch record.Epoch, messages int) {
 }
 
 func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
-	checkGoroutines(t)
 	scene := func(t *testing.T, change func(*repl.FollowerConfig)) *node {
 		a := newNode(t, "n1")
 		b := newNode(t, "n2")
@@ -371,7 +376,7 @@ func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 		b.follow(a, 2, func(c *repl.FollowerConfig) { c.Commit = b.log.Positions().Append }, change)
 		return b
 	}
-	t.Run("under quorum_disk the follower stops", func(t *testing.T) {
+	memnet.Run(t, "under quorum_disk the follower stops", func(t *testing.T) {
 		b := scene(t, func(*repl.FollowerConfig) {})
 		end := b.log.Positions().Append
 		b.journal.wait(t, "log failed")
@@ -381,12 +386,12 @@ func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 		require.Equal(t, end, b.log.Positions().Append)
 		require.Empty(t, b.log.Truncations())
 	})
-	t.Run("under quorum_mem the follower truncates", func(t *testing.T) {
+	memnet.Run(t, "under quorum_mem the follower truncates", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.QuorumMem })
 		b.journal.wait(t, "truncated")
 		b.journal.wait(t, "in sync")
 	})
-	t.Run("under a local policy the follower truncates", func(t *testing.T) {
+	memnet.Run(t, "under a local policy the follower truncates", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.LocalDisk })
 		b.journal.wait(t, "truncated")
 		b.journal.wait(t, "in sync")
@@ -394,9 +399,8 @@ func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 }
 
 func TestFollowerLogFailure(t *testing.T) {
-	checkGoroutines(t)
 	for name, hold := range map[string]bool{"on append": false, "without one": true} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			a, b, _ := startThreeNodes(t)
 			a.mustCommit("x")
 			if hold {
@@ -412,7 +416,7 @@ func TestFollowerLogFailure(t *testing.T) {
 			a.mustCommit("the others go on")
 		})
 	}
-	t.Run("sealing the epoch fails", func(t *testing.T) {
+	memnet.Run(t, "sealing the epoch fails", func(t *testing.T) {
 		a := newNode(t, "n1")
 		b := newNode(t, "n2")
 		a.lead(1, []*node{b})
@@ -425,21 +429,19 @@ func TestFollowerLogFailure(t *testing.T) {
 }
 
 func TestFollowerSuspectsDeadLeader(t *testing.T) {
-	checkGoroutines(t)
-	t.Run("a killed leader is suspected immediately", func(t *testing.T) {
+	memnet.Run(t, "a killed leader is suspected immediately", func(t *testing.T) {
 		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		a.kill()
 		b.journal.wait(t, "leader dead") // the read timeout is longer than this wait
 		c.journal.wait(t, "leader dead")
 		require.Contains(t, b.journal.all(), "reconnecting failed")
-		eventually(t, func() bool { return errors.Is(b.follower.Status().Err, errRefusedDial) }, "goes on trying")
+		eventually(t, func() bool { return errors.Is(b.follower.Status().Err, syscall.ECONNREFUSED) }, "goes on trying")
 		require.Equal(t, 1, b.journal.count("leader dead"), "once per loss")
 		require.Equal(t, 1, b.journal.count("link lost"))
 	})
-	t.Run("a dead leader behind a proxy is suspected", func(t *testing.T) {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
+	memnet.Run(t, "a dead leader behind a proxy is suspected", func(t *testing.T) {
+		ln := memnet.Listen(t)
 		accepting := make(chan struct{})
 		go func() {
 			defer close(accepting)
@@ -458,7 +460,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		ln.Close()
 		<-accepting
 	})
-	t.Run("a silent leader is suspected after DeadAfter", func(t *testing.T) {
+	memnet.Run(t, "a silent leader is suspected after DeadAfter", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		began := time.Now()
@@ -469,19 +471,19 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		b.journal.wait(t, "leader dead: no heartbeat for "+shortSilence.String())
 		require.GreaterOrEqual(t, time.Since(began), shortSilence)
 	})
-	t.Run("a leader that never responds is suspected", func(t *testing.T) {
+	memnet.Run(t, "a leader that never responds is suspected", func(t *testing.T) {
 		b := newNode(t, "n2")
 		fake := newFakeLeader(t, b, 1)
 		b.follow(&node{id: fake.id, server: fake.server}, 1, short, fake.at)
 		b.journal.wait(t, "leader dead: no heartbeat for")
 		require.Zero(t, b.journal.count("link"))
 	})
-	t.Run("a leader is suspected again after a reconnect", func(t *testing.T) {
+	memnet.Run(t, "a leader is suspected again after a reconnect", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		addr := a.server.Addr().String()
 		require.NoError(t, a.server.Close())
 		b.journal.wait(t, "leader dead")
-		ln, err := net.Listen("tcp", addr)
+		ln, err := memnet.For(t).Listen(t.Context(), addr)
 		require.NoError(t, err)
 		a.serve(ln)
 		a.server.SetLeader(a.leader)
@@ -491,7 +493,7 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 		require.NoError(t, a.server.Close())
 		eventually(t, func() bool { return b.journal.count("leader dead") == 2 }, "suspected again")
 	})
-	t.Run("a leader that stepped down is suspected", func(t *testing.T) {
+	memnet.Run(t, "a leader that stepped down is suspected", func(t *testing.T) {
 		a, b, _ := startThreeNodes(t)
 		a.server.SetLeader(nil)
 		a.leader.Stop(nil)
@@ -502,102 +504,107 @@ func TestFollowerSuspectsDeadLeader(t *testing.T) {
 // One follower stops reading. The other completes the quorum, and the data in flight stays within
 // the window.
 func TestHungFollowerDoesNotBlockCommits(t *testing.T) {
-	checkGoroutines(t)
-	const window = 64 << 10
-	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.Tracker.Window = window })
-	<-a.leader.Ready()
-	c.log.HoldWrites(true)
-	body := strings.Repeat("x", 8<<10)
-	for range 100 {
-		a.mustCommit(body)
-	}
-	f := a.leader.Status().Followers[1]
-	require.Equal(t, "n3", f.Node)
-	require.LessOrEqual(t, int(f.Next-f.Received), window+10<<10)
-	require.Positive(t, f.LagBytes)
-	c.log.HoldWrites(false)
-	sameLogs(t, a, b, c)
+	memnet.Test(t, func(t *testing.T) {
+		const window = 64 << 10
+		a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.Tracker.Window = window })
+		<-a.leader.Ready()
+		c.log.HoldWrites(true)
+		body := strings.Repeat("x", 8<<10)
+		for range 100 {
+			a.mustCommit(body)
+		}
+		f := a.leader.Status().Followers[1]
+		require.Equal(t, "n3", f.Node)
+		require.LessOrEqual(t, int(f.Next-f.Received), window+10<<10)
+		require.Positive(t, f.LagBytes)
+		c.log.HoldWrites(false)
+		sameLogs(t, a, b, c)
+	})
 }
 
 // A follower catches up while its flushes hang and heartbeats are off. Its write acks must still
 // open the leader's window.
 func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	b := newNode(t, "n2")
-	c := newNode(t, "n3")
-	a.server.Close()
-	a.deadAfter = time.Minute
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	a.serve(ln)
-	a.lead(1, []*node{b, c}, func(cfg *repl.LeaderConfig) {
-		cfg.Tracker.Window = 1 << 20
-		cfg.HeartbeatInterval = time.Hour
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
+		c := newNode(t, "n3")
+		a.server.Close()
+		a.deadAfter = time.Minute
+		ln := memnet.Listen(t)
+		a.serve(ln)
+		a.lead(1, []*node{b, c}, func(cfg *repl.LeaderConfig) {
+			cfg.Tracker.Window = 1 << 20
+			cfg.HeartbeatInterval = time.Hour
+		})
+		silent := func(cfg *repl.FollowerConfig) {
+			cfg.DeadAfter = time.Minute
+			cfg.HeartbeatInterval = time.Hour
+		}
+		b.follow(a, 1, silent)
+		<-a.leader.Ready()
+		body := strings.Repeat("x", 64<<10)
+		for range 64 {
+			a.mustCommit(body)
+		}
+		c.log.HoldFlush(true)
+		c.follow(a, 1, silent)
+		sameLogs(t, a, b, c)
+		c.log.HoldFlush(false)
 	})
-	silent := func(cfg *repl.FollowerConfig) {
-		cfg.DeadAfter = time.Minute
-		cfg.HeartbeatInterval = time.Hour
-	}
-	b.follow(a, 1, silent)
-	<-a.leader.Ready()
-	body := strings.Repeat("x", 64<<10)
-	for range 64 {
-		a.mustCommit(body)
-	}
-	c.log.HoldFlush(true)
-	c.follow(a, 1, silent)
-	sameLogs(t, a, b, c)
-	c.log.HoldFlush(false)
 }
 
 // The log can be flushed before the commit loop subscribes to it. The commit must not wait for the
 // next heartbeat.
 func TestLeaderCommitsFlushThatPrecedesCommitLoop(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	a.lead(1, nil, func(cfg *repl.LeaderConfig) {
-		cfg.Membership.Replicas = 1
-		cfg.HeartbeatInterval = time.Hour
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		a.lead(1, nil, func(cfg *repl.LeaderConfig) {
+			cfg.Membership.Replicas = 1
+			cfg.HeartbeatInterval = time.Hour
+		})
+		eventually(t, func() bool { return a.leader.Status().Ready }, "the first record is committed")
 	})
-	eventually(t, func() bool { return a.leader.Status().Ready }, "the first record is committed")
 }
 
 func TestServerClosesDuringHandshakes(t *testing.T) {
-	checkGoroutines(t)
-	a := newNode(t, "n1")
-	for range 100 { // more connections than the limit of concurrent handshakes
-		nc, err := net.Dial("tcp", a.server.Addr().String())
-		require.NoError(t, err)
-		defer nc.Close()
-	}
-	a.lead(1, []*node{newNode(t, "n2")})
-	require.NoError(t, a.server.Close())
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		for range 100 { // more connections than the limit of concurrent handshakes
+			nc, err := memnet.Dial(t, a.server.Addr().String())
+			require.NoError(t, err)
+			defer nc.Close()
+		}
+		a.lead(1, []*node{newNode(t, "n2")})
+		require.NoError(t, a.server.Close())
+	})
 }
 
 func TestFollowerConfig(t *testing.T) {
-	n := newNode(t, "n2")
-	good := func() repl.FollowerConfig {
-		return repl.FollowerConfig{Identity: n.id, Leader: "n1", Epoch: 1, Log: n.log, Seal: n.Seal, Sealed: n.Sealed}
-	}
-	require.NoError(t, good().Validate())
-	for name, spoil := range map[string]func(*repl.FollowerConfig){
-		"no log":                  func(c *repl.FollowerConfig) { c.Log = nil },
-		"missing Seal function":   func(c *repl.FollowerConfig) { c.Seal = nil },
-		"missing Sealed function": func(c *repl.FollowerConfig) { c.Sealed = nil },
-		"itself":                  func(c *repl.FollowerConfig) { c.Leader = "n2" },
-		"nobody":                  func(c *repl.FollowerConfig) { c.Leader = "" },
-		"no epoch":                func(c *repl.FollowerConfig) { c.Epoch = 0 },
-		"bad policy":              func(c *repl.FollowerConfig) { c.Policy = 64 },
-		"no node id":              func(c *repl.FollowerConfig) { c.Identity.Node = "" },
-	} {
-		c := good()
-		spoil(&c)
-		_, err := repl.StartFollower(c)
-		require.ErrorIs(t, err, repl.ErrConfig, name)
-	}
-	_, err := repl.NewServer(repl.ServerConfig{})
-	require.ErrorIs(t, err, repl.ErrConfig)
-	_, err = repl.DialTCP(context.Background(), "127.0.0.1:1")
-	require.ErrorIs(t, err, errRefusedDial)
+	memnet.Test(t, func(t *testing.T) {
+		n := newNode(t, "n2")
+		good := func() repl.FollowerConfig {
+			return repl.FollowerConfig{Identity: n.id, Leader: "n1", Epoch: 1, Log: n.log, Seal: n.Seal, Sealed: n.Sealed}
+		}
+		require.NoError(t, good().Validate())
+		for name, spoil := range map[string]func(*repl.FollowerConfig){
+			"no log":                  func(c *repl.FollowerConfig) { c.Log = nil },
+			"missing Seal function":   func(c *repl.FollowerConfig) { c.Seal = nil },
+			"missing Sealed function": func(c *repl.FollowerConfig) { c.Sealed = nil },
+			"itself":                  func(c *repl.FollowerConfig) { c.Leader = "n2" },
+			"nobody":                  func(c *repl.FollowerConfig) { c.Leader = "" },
+			"no epoch":                func(c *repl.FollowerConfig) { c.Epoch = 0 },
+			"bad policy":              func(c *repl.FollowerConfig) { c.Policy = 64 },
+			"no node id":              func(c *repl.FollowerConfig) { c.Identity.Node = "" },
+		} {
+			c := good()
+			spoil(&c)
+			_, err := repl.StartFollower(c)
+			require.ErrorIs(t, err, repl.ErrConfig, name)
+		}
+		_, err := repl.NewServer(repl.ServerConfig{})
+		require.ErrorIs(t, err, repl.ErrConfig)
+		_, err = repl.DialTCP(context.Background(), "127.0.0.1:1")
+		require.ErrorIs(t, err, syscall.ECONNREFUSED)
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/store/record"
 )
@@ -19,16 +20,17 @@ import (
 // BATON_SEED repeats a run as far as goroutine scheduling allows.
 func TestNothingCommittedIsLost(t *testing.T) {
 	batontest.Long(t, "runs a cluster in real time")
-	checkGoroutines(t)
-	h := newHistory(t)
-	until := time.Now().Add(3 * time.Second)
-	for epoch := record.Epoch(1); time.Now().Before(until) || h.reports() == 0; epoch++ {
-		h.elect(epoch)
-		h.work()
-	}
-	h.heal()
-	t.Logf("%d epochs, %d proposed, %d committed, %d zombies woken", h.epoch, h.proposed, len(h.committed), h.zombies)
-	require.NotEmpty(t, h.committed)
+	memnet.Test(t, func(t *testing.T) {
+		h := newHistory(t)
+		until := time.Now().Add(3 * time.Second)
+		for epoch := record.Epoch(1); time.Now().Before(until) || h.reports() == 0; epoch++ {
+			h.elect(epoch)
+			h.work()
+		}
+		h.heal()
+		t.Logf("%d epochs, %d proposed, %d committed, %d zombies woken", h.epoch, h.proposed, len(h.committed), h.zombies)
+		require.NotEmpty(t, h.committed)
+	})
 }
 
 type history struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store/record"
@@ -26,23 +27,25 @@ func (l *exhaustedLog) Append(e record.Epoch, commit record.Position, b *record.
 }
 
 func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
-	log := &exhaustedLog{}
-	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.memLog, c.Log = c.Log.(*memLog), log })
-	agreed := func() bool { return a.leader.Status().MembershipCommitted }
-	eventually(t, agreed, "the initial membership is agreed")
-	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
-	joint := quorum.Membership{
-		Replicas: 1,
-		Members:  map[string]string{"n1": a.id.Incarnation},
-		Version:  1,
-		Outgoing: quorum.Configuration{Replicas: 3, Members: old},
-	}
+	memnet.Test(t, func(t *testing.T) {
+		log := &exhaustedLog{}
+		a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.memLog, c.Log = c.Log.(*memLog), log })
+		agreed := func() bool { return a.leader.Status().MembershipCommitted }
+		eventually(t, agreed, "the initial membership is agreed")
+		old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
+		joint := quorum.Membership{
+			Replicas: 1,
+			Members:  map[string]string{"n1": a.id.Incarnation},
+			Version:  1,
+			Outgoing: quorum.Configuration{Replicas: 3, Members: old},
+		}
 
-	log.full.Store(true)
-	require.ErrorIs(t, a.leader.SetMembership(nil, joint), repl.ErrFull)
-	require.False(t, agreed(), "no log contains the new membership")
+		log.full.Store(true)
+		require.ErrorIs(t, a.leader.SetMembership(nil, joint), repl.ErrFull)
+		require.False(t, agreed(), "no log contains the new membership")
 
-	log.full.Store(false)
-	require.NoError(t, a.leader.SetMembership(nil, joint))
-	eventually(t, agreed, "the new membership is agreed")
+		log.full.Store(false)
+		require.NoError(t, a.leader.SetMembership(nil, joint))
+		eventually(t, agreed, "the new membership is agreed")
+	})
 }

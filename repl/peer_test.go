@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/internal/transport"
 	"baton/repl/wire"
@@ -17,7 +18,6 @@ import (
 
 // TestProtocolViolationsEndSession drives both sides with hand-made frames.
 func TestProtocolViolationsEndSession(t *testing.T) {
-	checkGoroutines(t)
 	batch := func(epoch record.Epoch, at record.Position) []byte {
 		b := message("x")
 		return b.Seal(epoch, at, 0, time.Unix(0, 0), b.BodyChecksum())
@@ -42,7 +42,7 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 		"a frame of an older epoch": {0, wire.Heartbeat{}, "refused protocol error: received a heartbeat frame of epoch 0"},
 		"a frame of a newer epoch":  {2, wire.Heartbeat{}, "fenced 2"},
 	} {
-		t.Run("leader sends "+name, func(t *testing.T) {
+		memnet.Run(t, "leader sends "+name, func(t *testing.T) {
 			b := newNode(t, "n2")
 			fake := newFakeLeader(t, b, 1)
 			b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
@@ -58,7 +58,7 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 		"a position past the log end":   {At: 1},
 		"a truncation past the log end": {Truncate: true, At: 5000},
 	} {
-		t.Run("leader answers "+name, func(t *testing.T) {
+		memnet.Run(t, "leader answers "+name, func(t *testing.T) {
 			b := newNode(t, "n2")
 			fake := newFakeLeader(t, b, 1)
 			b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
@@ -79,13 +79,13 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 		"a refusal":                                      {1, wire.Refuse{Code: wire.CodeProtocol, Text: "no thanks"}, "no thanks"},
 		"an ack of a newer epoch":                        {3, wire.Ack{}, "fenced"},
 	} {
-		t.Run("follower sends "+name, func(t *testing.T) {
+		memnet.Run(t, "follower sends "+name, func(t *testing.T) {
 			a := newNode(t, "n1")
 			if c.body == nil {
 				a = newNodeWithTimeout(t, "n1", shortSilence)
 			}
 			a.lead(1, []*node{newNode(t, "n2")})
-			nc, err := net.Dial("tcp", a.server.Addr().String())
+			nc, err := memnet.Dial(t, a.server.Addr().String())
 			require.NoError(t, err)
 			id := a.id
 			id.Node, id.Incarnation = "n2", "n2-a"
@@ -107,24 +107,26 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 // Log data can wait in socket buffers for a long time, so only a heartbeat shows how current the
 // follower is.
 func TestAppendDoesNotAdvanceHeartbeatTime(t *testing.T) {
-	b := newNode(t, "n2")
-	fake := newFakeLeader(t, b, 1)
-	b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
-	conn := fake.accept(wire.Position{})
-	defer conn.Close()
-	b.journal.wait(t, "link up")
-	require.NoError(t, conn.Send(1, wire.Heartbeat{}))
-	require.Eventually(t, func() bool {
-		return !b.follower.Status().HeartbeatSent.IsZero()
-	}, deadline, time.Millisecond)
-	sent := b.follower.Status().HeartbeatSent
-	m := message("x")
-	require.NoError(t, conn.Send(1, wire.Append{
-		Commit:  1,
-		Batches: m.Seal(1, 0, 0, time.Unix(0, 0), m.BodyChecksum()),
-	}))
-	require.Eventually(t, func() bool { return b.follower.Status().LeaderCommit == 1 }, deadline, time.Millisecond)
-	require.Equal(t, sent, b.follower.Status().HeartbeatSent)
+	memnet.Test(t, func(t *testing.T) {
+		b := newNode(t, "n2")
+		fake := newFakeLeader(t, b, 1)
+		b.follow(&node{id: fake.id, server: fake.server}, 1, fake.at)
+		conn := fake.accept(wire.Position{})
+		defer conn.Close()
+		b.journal.wait(t, "link up")
+		require.NoError(t, conn.Send(1, wire.Heartbeat{}))
+		require.Eventually(t, func() bool {
+			return !b.follower.Status().HeartbeatSent.IsZero()
+		}, deadline, time.Millisecond)
+		sent := b.follower.Status().HeartbeatSent
+		m := message("x")
+		require.NoError(t, conn.Send(1, wire.Append{
+			Commit:  1,
+			Batches: m.Seal(1, 0, 0, time.Unix(0, 0), m.BodyChecksum()),
+		}))
+		require.Eventually(t, func() bool { return b.follower.Status().LeaderCommit == 1 }, deadline, time.Millisecond)
+		require.Equal(t, sent, b.follower.Status().HeartbeatSent)
+	})
 }
 
 // slowLog blocks reads until the test releases them.
@@ -141,36 +143,38 @@ func (l slowLog) ReadInto(buf *reuse.Buffer, from record.Position, most int) ([]
 // The leader sends heartbeats during a slow read. Otherwise the follower would reconnect and wait
 // for the same batch again.
 func TestLeaderSendsHeartbeatsDuringSlowRead(t *testing.T) {
-	a := newNode(t, "n1")
-	slow := slowLog{a.log, make(chan struct{})}
-	a.lead(1, []*node{newNode(t, "n2")}, func(c *repl.LeaderConfig) { c.Log = slow })
-	a.propose(strings.Repeat("x", 1<<20))
-	nc, err := net.Dial("tcp", a.server.Addr().String())
-	require.NoError(t, err)
-	id := a.id
-	id.Node, id.Incarnation = "n2", "n2-a"
-	conn, _, err := transport.Connect(nc, transport.Options{Identity: id, Epoch: 1, Handshake: deadline}, "n1")
-	require.NoError(t, err)
-	defer conn.Close()
-	require.NoError(t, conn.Send(1, wire.Attach{}))
-	beats := 0
-	for {
-		require.NoError(t, nc.SetReadDeadline(time.Now().Add(deadline)))
-		_, body, err := conn.Next()
-		require.NoError(t, err, "after %d heartbeats", beats)
-		switch b := body.(type) {
-		case wire.Heartbeat:
-			beats++
-			if beats == 5 { // the leader sends the first heartbeat before the read
-				close(slow.read)
-			}
-		case wire.Append:
-			require.GreaterOrEqual(t, beats, 5)
-			if len(b.Batches) > 1<<20 { // the epoch-start record was sent earlier
-				return
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "n1")
+		slow := slowLog{a.log, make(chan struct{})}
+		a.lead(1, []*node{newNode(t, "n2")}, func(c *repl.LeaderConfig) { c.Log = slow })
+		a.propose(strings.Repeat("x", 1<<20))
+		nc, err := memnet.Dial(t, a.server.Addr().String())
+		require.NoError(t, err)
+		id := a.id
+		id.Node, id.Incarnation = "n2", "n2-a"
+		conn, _, err := transport.Connect(nc, transport.Options{Identity: id, Epoch: 1, Handshake: deadline}, "n1")
+		require.NoError(t, err)
+		defer conn.Close()
+		require.NoError(t, conn.Send(1, wire.Attach{}))
+		beats := 0
+		for {
+			require.NoError(t, nc.SetReadDeadline(time.Now().Add(deadline)))
+			_, body, err := conn.Next()
+			require.NoError(t, err, "after %d heartbeats", beats)
+			switch b := body.(type) {
+			case wire.Heartbeat:
+				beats++
+				if beats == 5 { // the leader sends the first heartbeat before the read
+					close(slow.read)
+				}
+			case wire.Append:
+				require.GreaterOrEqual(t, beats, 5)
+				if len(b.Batches) > 1<<20 { // the epoch-start record was sent earlier
+					return
+				}
 			}
 		}
-	}
+	})
 }
 
 // fakeLeader completes the handshake and then lets the test send frames.
@@ -184,8 +188,7 @@ type fakeLeader struct {
 }
 
 func newFakeLeader(t *testing.T, follower *node, epoch record.Epoch) *fakeLeader {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	ln := memnet.Listen(t)
 	t.Cleanup(func() {
 		follower.follower.Stop()
 		ln.Close()

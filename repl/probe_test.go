@@ -6,96 +6,100 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 )
 
 // A new node gets its cluster ID after the first election, so the probes of its peers can arrive earlier.
 func TestOnlyAMemberReportsAProbeFromAnotherCluster(t *testing.T) {
-	for clusterID, want := range map[string]int32{"": 0, "other": 1} {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		var refusals atomic.Int32
-		server, err := repl.NewServer(repl.ServerConfig{
-			Listener:         ln,
-			HandshakeTimeout: time.Minute,
-			Identity:         func() repl.Identity { return repl.Identity{ClusterID: clusterID, Node: "n2"} },
-			Refused:          func(repl.Refusal) { refusals.Add(1) },
-		})
-		require.NoError(t, err)
-		conn, err := net.Dial("tcp", ln.Addr().String())
-		require.NoError(t, err)
-		err = repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
-		require.ErrorContains(t, err, "belongs to cluster")
-		// The peer reads the refusal before the server reports it, and Close cancels that report.
-		eventually(t, func() bool { return refusals.Load() >= want }, "the refusal is reported")
-		require.NoError(t, server.Close())
-		require.Equal(t, want, refusals.Load(), "cluster ID %q", clusterID)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		for clusterID, want := range map[string]int32{"": 0, "other": 1} {
+			ln := memnet.Listen(t)
+			var refusals atomic.Int32
+			server, err := repl.NewServer(repl.ServerConfig{
+				Listener:         ln,
+				HandshakeTimeout: time.Minute,
+				Identity:         func() repl.Identity { return repl.Identity{ClusterID: clusterID, Node: "n2"} },
+				Refused:          func(repl.Refusal) { refusals.Add(1) },
+			})
+			require.NoError(t, err)
+			conn, err := memnet.Dial(t, ln.Addr().String())
+			require.NoError(t, err)
+			err = repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
+			require.ErrorContains(t, err, "belongs to cluster")
+			synctest.Wait() // the server reports the refusal after it has sent it
+			require.NoError(t, server.Close())
+			require.Equal(t, want, refusals.Load(), "cluster ID %q", clusterID)
+		}
+	})
 }
 
 // Neither a cluster ID that is stored during the handshake nor a peer that stops is a failed handshake.
 func TestInterruptedHandshakeIsNotReported(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	var log bytes.Buffer // read only after Close
-	var identityReads, refusals atomic.Int32
-	var joining atomic.Bool
-	server, err := repl.NewServer(repl.ServerConfig{
-		Listener:         ln,
-		HandshakeTimeout: time.Minute,
-		Identity: func() repl.Identity {
-			defer identityReads.Add(1)
-			if joining.Swap(false) {
-				return repl.Identity{Node: "n2"}
-			}
-			return repl.Identity{ClusterID: "c", Node: "n2"}
-		},
-		Refused: func(repl.Refusal) { refusals.Add(1) },
-		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
-	})
-	require.NoError(t, err)
-	startHandshake := func() *net.TCPConn {
-		before := identityReads.Load()
-		conn, err := net.Dial("tcp", ln.Addr().String())
+	memnet.Test(t, func(t *testing.T) {
+		ln := memnet.Listen(t)
+		var log bytes.Buffer // read only after Close
+		var identityReads, refusals atomic.Int32
+		var joining atomic.Bool
+		server, err := repl.NewServer(repl.ServerConfig{
+			Listener:         ln,
+			HandshakeTimeout: time.Minute,
+			Identity: func() repl.Identity {
+				defer identityReads.Add(1)
+				if joining.Swap(false) {
+					return repl.Identity{Node: "n2"}
+				}
+				return repl.Identity{ClusterID: "c", Node: "n2"}
+			},
+			Refused: func(repl.Refusal) { refusals.Add(1) },
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+		})
 		require.NoError(t, err)
-		t.Cleanup(func() { conn.Close() })
-		eventually(t, func() bool { return identityReads.Load() > before }, "the handshake starts")
-		return conn.(*net.TCPConn)
-	}
+		startHandshake := func() *memnet.Conn {
+			before := identityReads.Load()
+			conn, err := memnet.Dial(t, ln.Addr().String())
+			require.NoError(t, err)
+			t.Cleanup(func() { conn.Close() })
+			eventually(t, func() bool { return identityReads.Load() > before }, "the handshake starts")
+			return conn.(*memnet.Conn)
+		}
 
-	joining.Store(true)
-	err = repl.Probe(t.Context(), startHandshake(), repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
-	require.ErrorContains(t, err, "belongs to cluster")
+		joining.Store(true)
+		err = repl.Probe(t.Context(), startHandshake(), repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
+		require.ErrorContains(t, err, "belongs to cluster")
 
-	reset := startHandshake()
-	require.NoError(t, reset.SetLinger(0))
-	require.NoError(t, reset.Close())
+		reset := startHandshake()
+		require.NoError(t, reset.SetLinger(0))
+		require.NoError(t, reset.Close())
 
-	startHandshake() // the server closes this connection
-	require.NoError(t, server.Close())
-	require.Zero(t, refusals.Load())
-	require.Empty(t, log.String())
+		startHandshake() // the server closes this connection
+		require.NoError(t, server.Close())
+		require.Zero(t, refusals.Load())
+		require.Empty(t, log.String())
+	})
 }
 
 func TestSilentConnectionsDoNotLockOutAPeer(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	server, err := repl.NewServer(repl.ServerConfig{
-		Listener:         ln,
-		HandshakeTimeout: time.Hour,
-		Identity:         func() repl.Identity { return repl.Identity{ClusterID: "c", Node: "n2"} },
-	})
-	require.NoError(t, err)
-	defer server.Close()
-	var conn net.Conn
-	for range 200 {
-		conn, err = net.Dial("tcp", ln.Addr().String())
+	memnet.Test(t, func(t *testing.T) {
+		ln := memnet.Listen(t)
+		server, err := repl.NewServer(repl.ServerConfig{
+			Listener:         ln,
+			HandshakeTimeout: time.Hour,
+			Identity:         func() repl.Identity { return repl.Identity{ClusterID: "c", Node: "n2"} },
+		})
 		require.NoError(t, err)
-		defer conn.Close()
-	}
-	require.NoError(t, repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute))
+		defer server.Close()
+		var conn net.Conn
+		for range 200 {
+			conn, err = memnet.Dial(t, ln.Addr().String())
+			require.NoError(t, err)
+			defer conn.Close()
+		}
+		require.NoError(t, repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute))
+	})
 }

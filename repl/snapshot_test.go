@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/internal/transport"
 	"baton/repl/wire"
@@ -173,36 +173,36 @@ func trimmed(t testing.TB) (a, b, c *node) {
 }
 
 func TestSnapshot(t *testing.T) {
-	checkGoroutines(t)
-	a, b, c := trimmed(t)
-	tk := &sink{}
-	c.follow(a, 1, receives(tk, c.snapshotEvents))
-	c.journal.wait(t, "snapshot received")
-	const reason = "the follower needs log position 0, but the leader's log starts at"
-	a.journal.wait(t, fmt.Sprintf("sending n3 from %v: %s", a.log.Positions().Start, reason))
-	a.journal.wait(t, "gave n3: <nil>")
-	<-c.follower.Done()
-	st := c.follower.Status()
-	require.True(t, st.Ended)
-	require.ErrorIs(t, st.Err, repl.ErrSnapshot)
-	require.Zero(t, c.journal.count("commit"), "nothing is applied meanwhile")
-	a.mustCommit("and one more")
-	c.install(tk)
-	c.follow(a, 1, receives(tk))
-	c.journal.wait(t, "in sync")
-	require.Equal(t, 1, tk.takes)
-	sameLogs(t, a, b, c)
-	b.follower.Stop()
-	a.mustCommit("it counts")
+	memnet.Test(t, func(t *testing.T) {
+		a, b, c := trimmed(t)
+		tk := &sink{}
+		c.follow(a, 1, receives(tk, c.snapshotEvents))
+		c.journal.wait(t, "snapshot received")
+		const reason = "the follower needs log position 0, but the leader's log starts at"
+		a.journal.wait(t, fmt.Sprintf("sending n3 from %v: %s", a.log.Positions().Start, reason))
+		a.journal.wait(t, "gave n3: <nil>")
+		<-c.follower.Done()
+		st := c.follower.Status()
+		require.True(t, st.Ended)
+		require.ErrorIs(t, st.Err, repl.ErrSnapshot)
+		require.Zero(t, c.journal.count("commit"), "nothing is applied meanwhile")
+		a.mustCommit("and one more")
+		c.install(tk)
+		c.follow(a, 1, receives(tk))
+		c.journal.wait(t, "in sync")
+		require.Equal(t, 1, tk.takes)
+		sameLogs(t, a, b, c)
+		b.follower.Stop()
+		a.mustCommit("it counts")
+	})
 }
 
 // A follower that resumes a large snapshot first rereads it, and must not time out meanwhile.
 func TestSnapshotSurvivesSlowResume(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const deadAfter = time.Second
-		network := newMemoryNetwork()
-		a := newNodeAt(t, "n1", network, deadAfter)
-		c := newNodeAt(t, "n3", newMemoryNetwork(), deadAfter)
+		a := newNodeWithTimeout(t, "n1", deadAfter)
+		c := newNodeWithTimeout(t, "n3", deadAfter)
 		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 1 })
 		a.mustCommit("trimmed")
 		a.log.Trim(a.log.Positions().Append)
@@ -210,54 +210,58 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 		a.leader.SetVoter("n3", "") // add n3 as a learner
 
 		tk := &sink{begin: func() { batontest.AdvanceClock(10 * deadAfter) }}
-		c.follow(a, 1, receives(tk, c.snapshotEvents), func(cfg *repl.FollowerConfig) { cfg.Dial = network.dial })
+		c.follow(a, 1, receives(tk, c.snapshotEvents))
 		c.journal.wait(t, "snapshot received")
 		require.Equal(t, 1, tk.takes, "the leader took it for dead")
 	})
 }
 
 func TestSnapshotIsRefusedWithoutAReceiver(t *testing.T) {
-	a, _, c := trimmed(t)
-	c.follow(a, 1)
-	c.journal.wait(t, "refused snapshot needed")
+	memnet.Test(t, func(t *testing.T) {
+		a, _, c := trimmed(t)
+		c.follow(a, 1)
+		c.journal.wait(t, "refused snapshot needed")
+	})
 }
 
 // A follower's earlier acks must not count after a snapshot has started to replace its log.
 func TestSnapshotDiscardsEarlierAcks(t *testing.T) {
-	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) {})
-	a.leader.Stop(nil)
-	b.follower.Stop()
-	c.follower.Stop()
-	a.lead(2, []*node{b, c}, sends(a))
-	c.follow(a, 2)
-	c.journal.wait(t, "in sync")
-	a.mustCommit("with n3")
-	a.log.HoldFlush(true)
-	out := a.propose("n3 alone has it on its disk")
-	end := a.log.Positions().Append
-	eventually(t, func() bool { return flushedAt(a, "n3") >= end }, "n3 has acknowledged")
+	memnet.Test(t, func(t *testing.T) {
+		a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) {})
+		a.leader.Stop(nil)
+		b.follower.Stop()
+		c.follower.Stop()
+		a.lead(2, []*node{b, c}, sends(a))
+		c.follow(a, 2)
+		c.journal.wait(t, "in sync")
+		a.mustCommit("with n3")
+		a.log.HoldFlush(true)
+		out := a.propose("n3 alone has it on its disk")
+		end := a.log.Positions().Append
+		eventually(t, func() bool { return flushedAt(a, "n3") >= end }, "n3 has acknowledged")
 
-	gate := make(chan struct{})
-	open := sync.OnceFunc(func() { close(gate) })
-	t.Cleanup(open)
-	tk := &sink{write: func(int) error {
-		<-gate
-		return nil
-	}}
-	c.follow(a, 2, receives(tk, whole, c.snapshotEvents))
-	a.journal.wait(t, "sending n3 from 0: the follower's log is corrupt")
-	a.log.HoldFlush(false)
-	ticks := a.leader.Status()
-	requirePending(t, out, func() bool {
-		s := a.leader.Status()
-		return s.Commit == ticks.Commit && a.log.Positions().Flush >= end && flushedAt(a, "n3") == 0
+		gate := make(chan struct{})
+		open := sync.OnceFunc(func() { close(gate) })
+		t.Cleanup(open)
+		tk := &sink{write: func(int) error {
+			<-gate
+			return nil
+		}}
+		c.follow(a, 2, receives(tk, whole, c.snapshotEvents))
+		a.journal.wait(t, "sending n3 from 0: the follower's log is corrupt")
+		a.log.HoldFlush(false)
+		ticks := a.leader.Status()
+		requirePending(t, out, func() bool {
+			s := a.leader.Status()
+			return s.Commit == ticks.Commit && a.log.Positions().Flush >= end && flushedAt(a, "n3") == 0
+		})
+		open()
+		c.journal.wait(t, "snapshot received")
+		c.install(tk)
+		c.follow(a, 2)
+		require.NoError(t, result(t, out))
+		sameLogs(t, a, c)
 	})
-	open()
-	c.journal.wait(t, "snapshot received")
-	c.install(tk)
-	c.follow(a, 2)
-	require.NoError(t, result(t, out))
-	sameLogs(t, a, c)
 }
 
 func flushedAt(a *node, id string) record.Position {
@@ -270,53 +274,57 @@ func flushedAt(a *node, id string) record.Position {
 }
 
 func TestSnapshotResumesAfterDisconnect(t *testing.T) {
-	a, _, c := trimmed(t)
-	fail := true
-	tk := &sink{write: func(n int) error {
-		if fail && n > 7000 {
-			fail = false
-			return errors.New("the disk says no")
-		}
-		return nil
-	}}
-	c.follow(a, 1, receives(tk, c.snapshotEvents))
-	c.journal.wait(t, "refused cannot take in the snapshot: node n3 cannot write the snapshot at")
-	c.journal.wait(t, "snapshot received")
-	require.Equal(t, 2, tk.takes)
-	// The first transfer ends with whichever error the closed link causes first.
-	a.journal.wait(t, "gave n3: <nil>")
-	eventually(t, func() bool { return a.journal.count("gave n3: ") == 2 }, "the end of both is told")
-	require.Equal(t, a.log.Bytes(), tk.data)
+	memnet.Test(t, func(t *testing.T) {
+		a, _, c := trimmed(t)
+		fail := true
+		tk := &sink{write: func(n int) error {
+			if fail && n > 7000 {
+				fail = false
+				return errors.New("the disk says no")
+			}
+			return nil
+		}}
+		c.follow(a, 1, receives(tk, c.snapshotEvents))
+		c.journal.wait(t, "refused cannot take in the snapshot: node n3 cannot write the snapshot at")
+		c.journal.wait(t, "snapshot received")
+		require.Equal(t, 2, tk.takes)
+		// The first transfer ends with whichever error the closed link causes first.
+		a.journal.wait(t, "gave n3: <nil>")
+		eventually(t, func() bool { return a.journal.count("gave n3: ") == 2 }, "the end of both is told")
+		require.Equal(t, a.log.Bytes(), tk.data)
+	})
 }
 
 func TestSnapshotShowsInStatusAndDoesNotBlockCommits(t *testing.T) {
-	a, _, c := trimmed(t)
-	whole := len(a.log.Bytes())
-	half := whole / 2
-	gate := make(chan struct{})
-	tk := &sink{write: func(n int) error {
-		if n > half {
-			<-gate
-		}
-		return nil
-	}}
-	c.follow(a, 1, receives(tk, c.snapshotEvents))
-	eventually(t, func() bool {
-		for _, f := range a.leader.Status().Followers {
-			if f.Node == "n3" && f.Snapshot && f.CatchUp.Done > record.Position(half) && f.CatchUp.To == record.Position(whole) {
-				return true
+	memnet.Test(t, func(t *testing.T) {
+		a, _, c := trimmed(t)
+		whole := len(a.log.Bytes())
+		half := whole / 2
+		gate := make(chan struct{})
+		tk := &sink{write: func(n int) error {
+			if n > half {
+				<-gate
 			}
-		}
-		return false
-	}, "the leader shows progress")
-	eventually(t, func() bool {
-		s := c.follower.Status().Snapshot
-		return s != nil && int(s.At) > half && int(s.End) == whole
-	}, "the follower shows progress")
-	a.mustCommit("meanwhile")
-	require.Zero(t, a.journal.count("lost n3"))
-	close(gate)
-	c.journal.wait(t, "snapshot received")
+			return nil
+		}}
+		c.follow(a, 1, receives(tk, c.snapshotEvents))
+		eventually(t, func() bool {
+			for _, f := range a.leader.Status().Followers {
+				if f.Node == "n3" && f.Snapshot && f.CatchUp.Done > record.Position(half) && f.CatchUp.To == record.Position(whole) {
+					return true
+				}
+			}
+			return false
+		}, "the leader shows progress")
+		eventually(t, func() bool {
+			s := c.follower.Status().Snapshot
+			return s != nil && int(s.At) > half && int(s.End) == whole
+		}, "the follower shows progress")
+		a.mustCommit("meanwhile")
+		require.Zero(t, a.journal.count("lost n3"))
+		close(gate)
+		c.journal.wait(t, "snapshot received")
+	})
 }
 
 func TestSnapshotTransferAborts(t *testing.T) {
@@ -328,8 +336,7 @@ func TestSnapshotTransferAborts(t *testing.T) {
 			<-c.follower.Done()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			checkGoroutines(t)
+		memnet.Run(t, name, func(t *testing.T) {
 			a, _, c := trimmed(t)
 			begun := make(chan struct{})
 			once := sync.Once{}
@@ -356,16 +363,17 @@ func TestSnapshotTransferAborts(t *testing.T) {
 }
 
 func TestLeaderLearnsWhyASnapshotWriteFailed(t *testing.T) {
-	checkGoroutines(t)
-	a, _, c := trimmed(t)
-	c.follow(a, 1, receives(&sink{write: func(int) error { return errors.New("injected write error") }}))
-	refusal := transport.RefusedError{
-		Refuse: wire.Refuse{
-			Code:  wire.CodeReceive,
-			Epoch: 1,
-			Text:  "node n3 cannot write the snapshot at position 0: injected write error",
-		},
-		ByPeer: true,
-	}
-	a.journal.wait(t, "gave n3: "+refusal.Error())
+	memnet.Test(t, func(t *testing.T) {
+		a, _, c := trimmed(t)
+		c.follow(a, 1, receives(&sink{write: func(int) error { return errors.New("injected write error") }}))
+		refusal := transport.RefusedError{
+			Refuse: wire.Refuse{
+				Code:  wire.CodeReceive,
+				Epoch: 1,
+				Text:  "node n3 cannot write the snapshot at position 0: injected write error",
+			},
+			ByPeer: true,
+		}
+		a.journal.wait(t, "gave n3: "+refusal.Error())
+	})
 }

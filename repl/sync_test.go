@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/repl"
 	"baton/repl/quorum"
 )
@@ -12,7 +13,6 @@ import (
 // TestCommitRequirementsOfEachPolicy blocks the writes and flushes of three replicas, and checks
 // which of them each sync mode needs for a commit.
 func TestCommitRequirementsOfEachPolicy(t *testing.T) {
-	checkGoroutines(t)
 	type held int
 	const (
 		free  held = iota // writes and flushes proceed
@@ -50,7 +50,7 @@ func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 			enough:  []replicas{{free, free, write}},
 			lacking: []replicas{{flush, free, free}, {free, flush, flush}}},
 	} {
-		t.Run(policy, func(t *testing.T) {
+		memnet.Run(t, policy, func(t *testing.T) {
 			p, err := quorum.Parse(policy)
 			require.NoError(t, err)
 			a, b, f := startThreeNodes(t, func(c *repl.LeaderConfig) { c.Policy = p })
