@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -36,17 +37,17 @@ func TestAnnouncedSizeIsNotTrusted(t *testing.T) {
 	for range 200 {
 		command, frame := randomUnfinishedFrame(rng)
 		head, _, _ := strings.Cut(frame, "\n\n")
-		synctest.Test(t, func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
 			b := log.Broker(t, func(c *broker.Config) {
 				c.WaitingBytes = pickOne[int64](rng, 1, 1<<60) // without this memory, a send reserves space in the store
 				c.StoreBytes = 1 << 20
 			})
-			_, l := serveOnPipes(t, enableWebSocket, func(c *config) {
+			_, address := startUnbuffered(t, enableWebSocket, func(c *config) {
 				c.Broker = b
 				c.Limits.Body = largeBody
 			})
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			if rng.IntN(2) == 0 {
 				c = upgrade(c).client
 			}
@@ -62,7 +63,7 @@ func TestAnnouncedSizeIsNotTrusted(t *testing.T) {
 			}
 			require.Zero(t, b.Stats().WaitingBytes, head)
 
-			other := l.dial(t)
+			other := dialRaw(t, address)
 			other.connect("1.2")
 			other.writeInBackground(numberedSends(50, 10_000), func() {})
 			batontest.AdvanceClock(time.Second)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -44,52 +45,58 @@ func openRequest(requester, responder *client) string {
 }
 
 func TestDelayedReplyWithoutLogins(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog(), withoutLogins(t))
-	requester := dial(t, address, "1.2")
-	responder := dial(t, address, "1.2")
-	responder.post(openRequest(requester, responder), "reply", "AMQ_SCHEDULED_DELAY:1")
-	requester.wantBodies("reply")
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog(), withoutLogins(t))
+		requester := dial(t, address, "1.2")
+		responder := dial(t, address, "1.2")
+		responder.post(openRequest(requester, responder), "reply", "AMQ_SCHEDULED_DELAY:1")
+		requester.wantBodies("reply")
+	})
 }
 
 func TestDelayedReplyRequiresFullAccess(t *testing.T) {
-	const management = "/topic/ActiveMQ.Scheduler.Management"
-	u := newUsers(t,
-		auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations},
-		auth.Entry{Name: "limited", Send: []string{management}, Receive: []string{"/queue/requests"}})
-	log := brokertest.NewLog()
-	_, address := startServer(t, log, u.serve)
-	requester := dial(t, address, "1.2", u.login("root")...)
-	responder := dial(t, address, "1.2", u.login("root")...)
-	limited := dial(t, address, "1.2", u.login("limited")...)
-	replyTo := openRequest(requester, responder)
+	memnet.Test(t, func(t *testing.T) {
+		const management = "/topic/ActiveMQ.Scheduler.Management"
+		u := newUsers(t,
+			auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations},
+			auth.Entry{Name: "limited", Send: []string{management}, Receive: []string{"/queue/requests"}})
+		log := brokertest.NewLog()
+		_, address := startServer(t, log, u.serve)
+		requester := dial(t, address, "1.2", u.login("root")...)
+		responder := dial(t, address, "1.2", u.login("root")...)
+		limited := dial(t, address, "1.2", u.login("limited")...)
+		replyTo := openRequest(requester, responder)
 
-	limited.frame("SEND", "destination:"+replyTo, "AMQ_SCHEDULED_DELAY:3600000", "receipt:r")
-	limited.wantError("temporary destination")
-	responder.post(replyTo, "private", "AMQ_SCHEDULED_DELAY:3600000")
+		limited.frame("SEND", "destination:"+replyTo, "AMQ_SCHEDULED_DELAY:3600000", "receipt:r")
+		limited.wantError("temporary destination")
+		responder.post(replyTo, "private", "AMQ_SCHEDULED_DELAY:3600000")
 
-	limited.listen("list", "/temp-queue/list")
-	limited.frame("SEND", "destination:"+management, "AMQ_SCHEDULER_ACTION:BROWSE", "reply-to:/temp-queue/list")
-	limited.frame("SEND", "destination:/temp-queue/list")
-	limited.wantBodies("")
-	limited.post(management, "", "AMQ_SCHEDULER_ACTION:REMOVEALL")
-	require.Equal(t, 1, log.Depth(destination.Schedule))
-	responder.post(management, "", "AMQ_SCHEDULER_ACTION:REMOVEALL")
-	require.Zero(t, log.Depth(destination.Schedule))
+		limited.listen("list", "/temp-queue/list")
+		limited.frame("SEND", "destination:"+management, "AMQ_SCHEDULER_ACTION:BROWSE", "reply-to:/temp-queue/list")
+		limited.frame("SEND", "destination:/temp-queue/list")
+		limited.wantBodies("")
+		limited.post(management, "", "AMQ_SCHEDULER_ACTION:REMOVEALL")
+		require.Equal(t, 1, log.Depth(destination.Schedule))
+		responder.post(management, "", "AMQ_SCHEDULER_ACTION:REMOVEALL")
+		require.Zero(t, log.Depth(destination.Schedule))
+	})
 }
 
 func TestReplyAddressIsNotCheckedWithoutLogins(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog(), withoutLogins(t), withLikeActiveMQ(true))
-	requester := dial(t, address, "1.2")
-	responder := dial(t, address, "1.2")
-	responder.listen("1", "/queue/requests")
-	for _, replyTo := range []string{"queue://replies", "a,,b", "a.>.b"} {
-		requester.post("/queue/requests", "request", "reply-to:"+replyTo)
-		require.Equal(t, replyTo, responder.wantBodies("request")[0].Get("reply-to"))
-	}
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog(), withoutLogins(t), withLikeActiveMQ(true))
+		requester := dial(t, address, "1.2")
+		responder := dial(t, address, "1.2")
+		responder.listen("1", "/queue/requests")
+		for _, replyTo := range []string{"queue://replies", "a,,b", "a.>.b"} {
+			requester.post("/queue/requests", "request", "reply-to:"+replyTo)
+			require.Equal(t, replyTo, responder.wantBodies("request")[0].Get("reply-to"))
+		}
+	})
 }
 
 func TestTemporaryQueueOfAnotherConnection(t *testing.T) {
-	t.Run("without logins", func(t *testing.T) {
+	memnet.Run(t, "without logins", func(t *testing.T) {
 		_, address := startServer(t, brokertest.NewLog(), withoutLogins(t), withLikeActiveMQ(true))
 		owner := dial(t, address, "1.2")
 		other := dial(t, address, "1.2")
@@ -105,7 +112,7 @@ func TestTemporaryQueueOfAnotherConnection(t *testing.T) {
 		other.frame("UNSUBSCRIBE", "id:replies", "receipt:u")
 		other.wantReceipt("u")
 	})
-	t.Run("with logins", func(t *testing.T) {
+	memnet.Run(t, "with logins", func(t *testing.T) {
 		u := newUsers(t, auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations})
 		_, address := startServer(t, brokertest.NewLog(), u.serve, withLikeActiveMQ(true))
 		owner := dial(t, address, "1.2", u.login("root")...)
@@ -116,12 +123,14 @@ func TestTemporaryQueueOfAnotherConnection(t *testing.T) {
 }
 
 func TestShovelKeepsUserIDOnlyWithoutLogins(t *testing.T) {
-	u := newUsers(t, auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations})
-	for want, users := range map[string]func(*config){"ann": withoutLogins(t), "": u.serve} {
-		_, address := startServer(t, brokertest.NewLog(), users)
-		c := dial(t, address, "1.2", u.login("root", "baton-shovel:true")...)
-		c.post("/queue/q", "copy", "JMSXUserID:ann")
-		c.listen("1", "/queue/q")
-		require.Equal(t, want, c.wantBodies("copy")[0].Get("JMSXUserID"))
-	}
+	memnet.Test(t, func(t *testing.T) {
+		u := newUsers(t, auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations})
+		for want, users := range map[string]func(*config){"ann": withoutLogins(t), "": u.serve} {
+			_, address := startServer(t, brokertest.NewLog(), users)
+			c := dial(t, address, "1.2", u.login("root", "baton-shovel:true")...)
+			c.post("/queue/q", "copy", "JMSXUserID:ann")
+			c.listen("1", "/queue/q")
+			require.Equal(t, want, c.wantBodies("copy")[0].Get("JMSXUserID"))
+		}
+	})
 }

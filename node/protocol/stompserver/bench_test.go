@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -16,10 +17,7 @@ import (
 // startServer serves log until the end of the test and returns its address.
 func startServer(t testing.TB, log *brokertest.Log, change ...func(*config)) (*connector.Server, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	cfg := config{Listener: l, Config: connector.Config{Broker: log.Broker(t)}}
 	for _, f := range change {
 		f(&cfg)
@@ -44,7 +42,7 @@ type benchClient struct {
 }
 
 func dialBench(b *testing.B, address string) *benchClient {
-	nc, err := net.Dial("tcp", address)
+	nc, err := memnet.Dial(b, address)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -21,8 +22,8 @@ import (
 const largeBody = 3 << 20
 
 // serveLarge runs a server that has memory for two large bodies at a time.
-func serveLarge(t *testing.T) (*connector.Server, *pipeListener) {
-	return serveOnPipes(t, func(cfg *config) {
+func serveLarge(t *testing.T) (*connector.Server, string) {
+	return startUnbuffered(t, func(cfg *config) {
 		cfg.BodyMemory, cfg.Limits.Body = 4*largeBody, largeBody
 	})
 }
@@ -58,63 +59,61 @@ func (c *client) sendSlowly(every time.Duration, bytes int) {
 // Large bodies that exceed the body memory together are received one after another.
 func TestLargeBodiesWaitForMemory(t *testing.T) {
 	for name, sized := range map[string]bool{"with content-length": true, "without content-length": false} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, l := serveLarge(t)
-				body := bytes.Repeat([]byte("x"), largeBody)
-				var clients sync.WaitGroup
-				for i := range 10 {
-					c := l.dial(t)
-					c.connect("1.2")
-					clients.Go(func() {
-						c.Socket.SetWriteDeadline(time.Time{})
-						io.WriteString(c.Socket, largeHead("r", sized))
-						for at := 0; at < len(body); at += 16 << 10 {
-							c.Socket.Write(body[at : at+16<<10])
-							batontest.AdvanceClock(time.Millisecond)
-						}
-						io.WriteString(c.Socket, "\x00")
-						c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
-						f, err := c.Decoder.Next()
-						if err != nil || f.Command != "RECEIPT" {
-							t.Errorf("client %d: %v %v", i, f, err)
-						}
-					})
-				}
-				most := int64(0)
-				done := make(chan struct{})
-				go func() {
-					clients.Wait()
-					close(done)
-				}()
-				for open := true; open; {
-					select {
-					case <-done:
-						open = false
-					case <-time.After(5 * time.Millisecond):
-						most = max(most, s.Stats().BodyBytes)
+		memnet.Run(t, name, func(t *testing.T) {
+			s, address := serveLarge(t)
+			body := bytes.Repeat([]byte("x"), largeBody)
+			var clients sync.WaitGroup
+			for i := range 10 {
+				c := dialRaw(t, address)
+				c.connect("1.2")
+				clients.Go(func() {
+					c.Socket.SetWriteDeadline(time.Time{})
+					io.WriteString(c.Socket, largeHead("r", sized))
+					for at := 0; at < len(body); at += 16 << 10 {
+						c.Socket.Write(body[at : at+16<<10])
+						batontest.AdvanceClock(time.Millisecond)
 					}
+					io.WriteString(c.Socket, "\x00")
+					c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+					f, err := c.Decoder.Next()
+					if err != nil || f.Command != "RECEIPT" {
+						t.Errorf("client %d: %v %v", i, f, err)
+					}
+				})
+			}
+			most := int64(0)
+			done := make(chan struct{})
+			go func() {
+				clients.Wait()
+				close(done)
+			}()
+			for open := true; open; {
+				select {
+				case <-done:
+					open = false
+				case <-time.After(5 * time.Millisecond):
+					most = max(most, s.Stats().BodyBytes)
 				}
-				synctest.Wait() // the memory is released shortly after the receipt
-				bound := int64(4 * largeBody)
-				if !sized {
-					bound += connector.BodyCopies * largeBody // one growing body may exceed the budget
-				}
-				require.LessOrEqual(t, most, bound)
-				require.Greater(t, most, int64(largeBody))
-				require.Zero(t, s.Stats().BodyBytes)
-			})
+			}
+			synctest.Wait() // the memory is released shortly after the receipt
+			bound := int64(4 * largeBody)
+			if !sized {
+				bound += connector.BodyCopies * largeBody // one growing body may exceed the budget
+			}
+			require.LessOrEqual(t, most, bound)
+			require.Greater(t, most, int64(largeBody))
+			require.Zero(t, s.Stats().BodyBytes)
 		})
 	}
 }
 
 // A slow sender of a large body is disconnected only when another client needs its memory.
 func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveLarge(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serveLarge(t)
 		var slow []*client
 		for range 2 {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.raw(largeHead("slow", true))
 			go c.sendSlowly(500*time.Millisecond, 1)
@@ -122,7 +121,7 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 		}
 		batontest.AdvanceClock(5 * time.Minute)
 		require.EqualValues(t, 4*largeBody, s.Stats().BodyBytes)
-		c := l.dial(t)
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		began := time.Now()
 		c.Socket.SetWriteDeadline(time.Time{})
@@ -159,10 +158,10 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 // A wait for body memory lasts until the earlier bodies are complete, or until the leadership ends. Small
 // messages do not wait.
 func TestBodyMemoryWaitHasNoTimeLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveLarge(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serveLarge(t)
 		ask := func(receipt string) *client {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.raw(largeHead(receipt, true))
 			return c
@@ -175,7 +174,7 @@ func TestBodyMemoryWaitHasNoTimeLimit(t *testing.T) {
 		late, last := ask("late"), ask("last")
 		synctest.Wait()
 		require.Equal(t, 2, s.Stats().BodyWaiting)
-		small := l.dial(t)
+		small := dialRaw(t, address)
 		small.connect("1.2")
 		small.publish("q", "small")
 		for _, c := range []*client{late, last} {
@@ -205,12 +204,14 @@ func TestBodyMemoryWaitHasNoTimeLimit(t *testing.T) {
 // The client reads only after it has written the whole frame, so the server must not reset the
 // connection earlier.
 func TestOversizedFrameIsRejectedWithItsReceiptID(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog())
-	c := dial(t, address, "1.2")
-	const head = "SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:40000000\n\n"
-	_, err := c.Socket.Write([]byte(head + strings.Repeat("x", 40_000_000) + "\x00"))
-	require.NoError(t, err)
-	f := c.want("ERROR")
-	require.Equal(t, "r", f.Get("receipt-id"))
-	require.Contains(t, f.Get("message"), "the limit is set by --max-body")
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog())
+		c := dial(t, address, "1.2")
+		const head = "SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:40000000\n\n"
+		_, err := c.Socket.Write([]byte(head + strings.Repeat("x", 40_000_000) + "\x00"))
+		require.NoError(t, err)
+		f := c.want("ERROR")
+		require.Equal(t, "r", f.Get("receipt-id"))
+		require.Contains(t, f.Get("message"), "the limit is set by --max-body")
+	})
 }

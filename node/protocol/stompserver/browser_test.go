@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -23,7 +25,7 @@ func (c *client) wantEnd() {
 func TestBrowser(t *testing.T) {
 	for _, version := range []string{"1.1", "1.2"} {
 		for _, mode := range []string{"auto", "client", "client-individual"} {
-			t.Run(version+" "+mode, func(t *testing.T) {
+			memnet.Run(t, version+" "+mode, func(t *testing.T) {
 				log := brokertest.NewLog()
 				_, address := startServer(t, log)
 				p := dial(t, address, "1.2")
@@ -61,53 +63,60 @@ func TestBrowser(t *testing.T) {
 }
 
 func TestBrowseEmptyQueue(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	c.listen("b", "/queue/q", "browser:true")
-	c.wantEnd()
-	require.Empty(t, log.Queues())
-	old := dial(t, address, "1.0")
-	old.frame("SUBSCRIBE", "destination:/queue/q", "browser:true")
-	old.wantError("requires STOMP 1.1")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		c.listen("b", "/queue/q", "browser:true")
+		c.wantEnd()
+		require.Empty(t, log.Queues())
+		old := dial(t, address, "1.0")
+		old.frame("SUBSCRIBE", "destination:/queue/q", "browser:true")
+		old.wantError("requires STOMP 1.1")
+	})
 }
 
 // A browser of a long queue applies backpressure to a slow client, and ends when the client
 // disconnects.
 func TestBrowseLongQueue(t *testing.T) {
-	log := brokertest.NewLog()
-	var b *broker.Broker
-	_, address := startServer(t, log, func(c *config) { c.MaxOutput, b = 1000, c.Broker })
-	p := dial(t, address, "1.2")
-	body := strings.Repeat("x", 3000)
-	const depth = 2000
-	for range depth {
-		p.raw("SEND\ndestination:/queue/q\n\n" + body + "\x00")
-	}
-	p.leave()
-	c := dial(t, address, "1.2")
-	gone := dial(t, address, "1.2")
-	c.listen("b", "/queue/q", "browser:true")
-	gone.listen("b", "/queue/q", "browser:true")
-	gone.want("MESSAGE")
-	gone.Socket.Close()
-	require.Equal(t, depth, log.Depth("q"))
-	for i := range depth {
-		f := c.want("MESSAGE")
-		require.Equal(t, body, string(f.Body), fmt.Sprint(i))
-	}
-	c.wantEnd()
-	c.leave()
-	eventually(t, "both are gone", func() bool { return b.Stats().Subscriptions == 0 })
-	require.Equal(t, depth, log.Depth("q"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		var b *broker.Broker
+		_, address := startServer(t, log, func(c *config) { c.MaxOutput, b = 1000, c.Broker })
+		p := dial(t, address, "1.2")
+		body := strings.Repeat("x", 3000)
+		const depth = 2000
+		for range depth {
+			p.raw("SEND\ndestination:/queue/q\n\n" + body + "\x00")
+		}
+		p.leave()
+		c := dial(t, address, "1.2")
+		gone := dial(t, address, "1.2")
+		c.listen("b", "/queue/q", "browser:true")
+		gone.listen("b", "/queue/q", "browser:true")
+		gone.want("MESSAGE")
+		gone.Socket.Close()
+		require.Equal(t, depth, log.Depth("q"))
+		for i := range depth {
+			f := c.want("MESSAGE")
+			require.Equal(t, body, string(f.Body), fmt.Sprint(i))
+		}
+		c.wantEnd()
+		c.leave()
+		synctest.Wait()
+		require.Zero(t, b.Stats().Subscriptions, "both are gone")
+		require.Equal(t, depth, log.Depth("q"))
+	})
 }
 
 func TestBrowseCompositeDestination(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog())
-	c := dial(t, address, "1.2")
-	c.publish("q", "1")
-	c.publish("r.a", "2")
-	c.listen("b", "/queue/q,/queue/r.*,/queue/r.a", "browser:true")
-	require.Equal(t, "/queue/r.a", c.wantBodies("1", "2")[1].Get("destination"))
-	c.wantEnd()
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog())
+		c := dial(t, address, "1.2")
+		c.publish("q", "1")
+		c.publish("r.a", "2")
+		c.listen("b", "/queue/q,/queue/r.*,/queue/r.a", "browser:true")
+		require.Equal(t, "/queue/r.a", c.wantBodies("1", "2")[1].Get("destination"))
+		c.wantEnd()
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
@@ -23,21 +24,19 @@ import (
 // default timeouts. A body of busyBody bytes fills the output buffer of a connection.
 func onEachTransport(t *testing.T, test func(t *testing.T, s *connector.Server, connect func(headers ...string) *client)) {
 	for _, transport := range []string{"TCP", "TLS", "WebSocket"} {
-		t.Run(transport, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				port, dialer := enableTLS(t, true)
-				s, l := serveOnPipes(t, port, enableWebSocket, func(c *config) { c.MaxOutput = busyBody / 4 })
-				test(t, s, func(headers ...string) *client {
-					c := l.dial(t)
-					switch transport {
-					case "TLS":
-						c = newClient(t, closeWithoutAlert{tls.Client(c.Socket, dialer)})
-					case "WebSocket":
-						c = upgrade(c).client
-					}
-					c.connect("1.2", headers...)
-					return c
-				})
+		memnet.Run(t, transport, func(t *testing.T) {
+			port, dialer := enableTLS(t, true)
+			s, address := startUnbuffered(t, port, enableWebSocket, func(c *config) { c.MaxOutput = busyBody / 4 })
+			test(t, s, func(headers ...string) *client {
+				c := dialRaw(t, address)
+				switch transport {
+				case "TLS":
+					c = newClient(t, closeWithoutAlert{tls.Client(c.Socket, dialer)})
+				case "WebSocket":
+					c = upgrade(c).client
+				}
+				c.connect("1.2", headers...)
+				return c
 			})
 		})
 	}
@@ -141,13 +140,10 @@ func (s *tcpState) serve(c *config) {
 
 // Input for a closed socket would reset the connection and discard the output that the kernel holds.
 func TestCloseWaitsForOutputInKernel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var state tcpState
-		l := newPipes()
-		s, _ := serveOnPipes(t, state.serve, func(c *config) { c.Listener = l })
-		own, other := net.Pipe()
-		l.conns <- halfCloser{other}
-		c := newClient(t, own)
+		s, address := startUnbuffered(t, state.serve)
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		state.Store(&connector.TCPState{Pending: true})
 		c.frame("DISCONNECT")
@@ -160,10 +156,6 @@ func TestCloseWaitsForOutputInKernel(t *testing.T) {
 		require.Zero(t, s.Stats().Connections)
 	})
 }
-
-type halfCloser struct{ net.Conn }
-
-func (halfCloser) CloseWrite() error { return nil }
 
 func TestUnreachableHostIsDisconnected(t *testing.T) {
 	for name, x := range map[string]struct {
@@ -178,46 +170,44 @@ func TestUnreachableHostIsDisconnected(t *testing.T) {
 		"unreachable with output":    {connector.TCPState{Idle: time.Minute, Pending: true, Unanswered: 8}, false},
 		"unreachable without output": {connector.TCPState{Idle: time.Minute, Unanswered: 3}, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var state tcpState
-				s, l := serveOnPipes(t, state.serve)
-				c := l.dial(t)
+		memnet.Run(t, name, func(t *testing.T) {
+			var state tcpState
+			s, address := startUnbuffered(t, state.serve)
+			c := dialRaw(t, address)
+			c.connect("1.2")
+			c.publish("q", "1")
+			c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:client")
+			if !x.state.Pending {
+				c.wantBodies("1")
+			}
+			batontest.AdvanceClock(10 * time.Minute)
+			require.Equal(t, 1, s.Stats().Connections)
+			state.Store(&x.state)
+			batontest.AdvanceClock(time.Minute)
+			synctest.Wait()
+			require.Equal(t, x.connected, s.Stats().Connections == 1)
+			if !x.connected {
+				c = dialRaw(t, address)
 				c.connect("1.2")
-				c.publish("q", "1")
-				c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:client")
-				if !x.state.Pending {
-					c.wantBodies("1")
-				}
-				batontest.AdvanceClock(10 * time.Minute)
-				require.Equal(t, 1, s.Stats().Connections)
-				state.Store(&x.state)
-				batontest.AdvanceClock(time.Minute)
-				synctest.Wait()
-				require.Equal(t, x.connected, s.Stats().Connections == 1)
-				if !x.connected {
-					c = l.dial(t)
-					c.connect("1.2")
-					c.subscribe("q", "client")
-					c.wantBodies("1")
-				}
-			})
+				c.subscribe("q", "client")
+				c.wantBodies("1")
+			}
 		})
 	}
 }
 
 // TCP sends no keep-alive probes to a host whose receive window is full, so that host is silent.
 func TestBusyConsumerKeepsItsClientID(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var state tcpState
-		l := servePipes(t, state.serve)
-		l.dial(t).connect("1.2", "client-id:me")
+		_, address := startUnbuffered(t, state.serve)
+		dialRaw(t, address).connect("1.2", "client-id:me")
 		state.Store(&connector.TCPState{Idle: 10 * time.Second, Pending: true})
-		second := l.dial(t)
+		second := dialRaw(t, address)
 		second.frame("CONNECT", "accept-version:1.2", "client-id:me")
 		second.wantError("already connected")
 		state.Store(&connector.TCPState{Idle: 10 * time.Second, Pending: true, Unanswered: 1})
-		l.dial(t).connect("1.2", "client-id:me")
+		dialRaw(t, address).connect("1.2", "client-id:me")
 	})
 }
 
@@ -237,11 +227,10 @@ func (c pausedConn) Read(p []byte) (int, error) {
 }
 
 func TestServerPauseIsNotAMissedHeartbeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var pause atomic.Bool
-		own, other := net.Pipe()
-		servePipes(t).conns <- pausedConn{other, &pause}
-		c := newClient(t, own)
+		_, address := startUnbuffered(t, wrapConns(func(nc net.Conn) net.Conn { return pausedConn{nc, &pause} }))
+		c := dialRaw(t, address)
 		c.connect("1.2", "heart-beat:1000,0")
 		synctest.Wait()
 		pause.Store(true)
@@ -251,9 +240,9 @@ func TestServerPauseIsNotAMissedHeartbeat(t *testing.T) {
 }
 
 func TestClientMustReadBeforeLogin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveOnPipes(t)
-		l.dial(t).frame("NONSENSE")
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startUnbuffered(t)
+		dialRaw(t, address).frame("NONSENSE")
 		batontest.AdvanceClock(31 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
@@ -269,11 +258,11 @@ func (c *client) requestReceipts() {
 }
 
 func TestUnreadReceiptsOfAllClientsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const memory, clients = 1 << 20, 10
-		s, l := serveOnPipes(t, func(c *config) { c.OutputMemory, c.Limits.Body = memory, memory/2 })
+		s, address := startUnbuffered(t, func(c *config) { c.OutputMemory, c.Limits.Body = memory, memory/2 })
 		for range clients {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.requestReceipts()
 		}
@@ -283,14 +272,14 @@ func TestUnreadReceiptsOfAllClientsAreBounded(t *testing.T) {
 
 // A client whose input is not read cannot keep body memory that others wait for.
 func TestClientThatDoesNotReadReleasesBodyMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const size = 100 << 10
-		s, l := serveOnPipes(t, func(c *config) {
+		s, address := startUnbuffered(t, func(c *config) {
 			c.MaxOutput = 16
 			c.Limits.Body = size
 			c.BodyMemory = 2 * size
 		})
-		stalled, other := l.dial(t), l.dial(t)
+		stalled, other := dialRaw(t, address), dialRaw(t, address)
 		stalled.connect("1.2")
 		other.connect("1.2")
 		stalled.raw("ABORT\n\n\x00SEND\ndestination:/queue/q\ncontent-length:102400\n\nx")
@@ -303,37 +292,39 @@ func TestClientThatDoesNotReadReleasesBodyMemory(t *testing.T) {
 
 // The kernel reports a client that does not read as pending, but not as unanswered.
 func TestTCPStateOfBusyClient(t *testing.T) {
-	sockets := make(chan net.Conn, 1)
-	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
-		c.Admit = func(nc net.Conn) error {
-			sockets <- nc
-			return nil
+	memnet.Test(t, func(t *testing.T) {
+		sockets := make(chan net.Conn, 1)
+		_, address := startServer(t, brokertest.NewLog(), func(c *config) {
+			c.Admit = func(nc net.Conn) error {
+				sockets <- nc
+				return nil
+			}
+		})
+		c, socket, read := dial(t, address, "1.2"), <-sockets, connector.Config{}.WithDefaults().TCPState
+		if _, known := read(socket); !known {
+			t.Skip("this platform does not report the TCP state")
 		}
-	})
-	c, socket, read := dial(t, address, "1.2"), <-sockets, connector.Config{}.WithDefaults().TCPState
-	if _, known := read(socket); !known {
-		t.Skip("this platform does not report the TCP state")
-	}
-	body := c.publishLarge("q", 100)
-	c.subscribe("q", "client")
-	eventually(t, "output is pending", func() bool {
-		s, _ := read(socket)
-		return s.Pending && s.Unanswered == 0
-	})
-	for range 100 {
-		c.wantBodies(body)
-	}
-	eventually(t, "no output is pending", func() bool {
-		s, _ := read(socket)
-		return !s.Pending
+		body := c.publishLarge("q", 100)
+		c.subscribe("q", "client")
+		eventually(t, "output is pending", func() bool {
+			s, _ := read(socket)
+			return s.Pending && s.Unanswered == 0
+		})
+		for range 100 {
+			c.wantBodies(body)
+		}
+		eventually(t, "no output is pending", func() bool {
+			s, _ := read(socket)
+			return !s.Pending
+		})
 	})
 }
 
 // Frames that need no response do not postpone the server's heartbeats.
 func TestBusyProducerReceivesHeartbeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, l := serveFullQueues(t, func(*broker.Config) {})
-		p := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serveFullQueues(t, func(*broker.Config) {})
+		p := dialRaw(t, address)
 		p.connect("1.2", "heart-beat:0,1000")
 		for range 5 {
 			for range 10 {

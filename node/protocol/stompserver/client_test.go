@@ -6,15 +6,17 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/stomp"
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// patience bounds every wait. It is long because the machine may be busy.
+// patience bounds every wait.
 const patience = time.Minute
 
 // client wraps a bare STOMP connection. Its methods fail the test after an error.
@@ -25,7 +27,7 @@ type client struct {
 
 func dialRaw(t *testing.T, address string) *client {
 	t.Helper()
-	nc, err := net.Dial("tcp", address)
+	nc, err := memnet.Dial(t, address)
 	require.NoError(t, err)
 	return newClient(t, nc)
 }
@@ -109,10 +111,11 @@ func (c *client) wantBodies(bodies ...string) []*stomp.Frame {
 	return all
 }
 
-// wantSilence verifies that no frame is pending. It sends an invalid frame and expects the ERROR
-// next.
+// wantSilence verifies that the idle server has sent nothing. It sends an invalid frame and expects
+// the ERROR next. It needs virtual time.
 func (c *client) wantSilence() {
 	c.t.Helper()
+	synctest.Wait()
 	c.frame("ABORT")
 	c.wantError("requires a transaction")
 }

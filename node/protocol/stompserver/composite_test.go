@@ -5,41 +5,45 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
 
 // A send to a composite destination is atomic.
 func TestCompositeSend(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	c.listen("t", "/topic/t")
-	before := log.Proposed()
-	c.post("/queue/a,/topic/t , /queue/b,/queue/a", "1", "x:y")
-	require.Equal(t, before+1, log.Proposed())
-	c.wantFrom("/topic/t", "1")
-	require.Equal(t, 1, log.Depth("a"))
-	require.Equal(t, 1, log.Depth("b"))
-	c.listen("a", "/queue/a")
-	f := c.wantBodies("1")[0]
-	require.Equal(t, "/queue/a", f.Get("destination"))
-	require.Equal(t, "/queue/a,/topic/t,/queue/b", f.Get("original-destination"))
-	require.Equal(t, "y", f.Get("x"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		c.listen("t", "/topic/t")
+		before := log.Proposed()
+		c.post("/queue/a,/topic/t , /queue/b,/queue/a", "1", "x:y")
+		require.Equal(t, before+1, log.Proposed())
+		c.wantFrom("/topic/t", "1")
+		require.Equal(t, 1, log.Depth("a"))
+		require.Equal(t, 1, log.Depth("b"))
+		c.listen("a", "/queue/a")
+		f := c.wantBodies("1")[0]
+		require.Equal(t, "/queue/a", f.Get("destination"))
+		require.Equal(t, "/queue/a,/topic/t,/queue/b", f.Get("original-destination"))
+		require.Equal(t, "y", f.Get("x"))
 
-	log.FailProposals(broker.ErrNoQuorum)
-	c.frame("SEND", "destination:/queue/a,/topic/t", "receipt:r")
-	c.wantError("no quorum")
-	log.FailProposals(nil)
-	c.wantSilence()
+		log.FailProposals(broker.ErrNoQuorum)
+		c.frame("SEND", "destination:/queue/a,/topic/t", "receipt:r")
+		c.wantError("no quorum")
+		log.FailProposals(nil)
+		c.wantSilence()
+	})
 }
 
 func TestCompositeSubscribe(t *testing.T) {
 	for _, mode := range []string{"auto", "client", "client-individual"} {
-		t.Run(mode, func(t *testing.T) {
+		memnet.Run(t, mode, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
 			c := dial(t, address, "1.2")
@@ -80,45 +84,48 @@ func TestCompositeSubscribe(t *testing.T) {
 
 // The prefetch applies to the whole subscription, not to each queue.
 func TestPrefetchSpansCompositeQueues(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	p := dial(t, address, "1.2")
-	for i := range 20 {
-		p.publish(fmt.Sprint("q.", i), fmt.Sprint(i, "a"), fmt.Sprint(i, "b"))
-	}
-	c := dial(t, address, "1.2")
-	c.listen("1", "/queue/q.*", "ack:client-individual", "activemq.prefetchSize:3")
-	var all []string
-	for range 40 {
-		f := c.want("MESSAGE")
-		all = append(all, string(f.Body))
-		if len(all) == 3 {
-			break
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		p := dial(t, address, "1.2")
+		for i := range 20 {
+			p.publish(fmt.Sprint("q.", i), fmt.Sprint(i, "a"), fmt.Sprint(i, "b"))
 		}
-	}
-	c.wantSilence()
-	c.frame("UNSUBSCRIBE", "id:1", "receipt:u")
-	c.wantReceipt("u")
-	c.listen("1", "/queue/q.*", "ack:client", "activemq.prefetchSize:3")
-	all = nil
-	for len(all) < 40 {
-		f := c.want("MESSAGE")
-		all = append(all, string(f.Body))
-		if len(all)%3 == 0 {
-			c.ack(f)
+		c := dial(t, address, "1.2")
+		c.listen("1", "/queue/q.*", "ack:client-individual", "activemq.prefetchSize:3")
+		var all []string
+		for range 40 {
+			f := c.want("MESSAGE")
+			all = append(all, string(f.Body))
+			if len(all) == 3 {
+				break
+			}
 		}
-	}
-	slices.Sort(all)
-	require.Len(t, slices.Compact(all), 40, "everything came once")
+		c.wantSilence()
+		c.frame("UNSUBSCRIBE", "id:1", "receipt:u")
+		c.wantReceipt("u")
+		c.listen("1", "/queue/q.*", "ack:client", "activemq.prefetchSize:3")
+		all = nil
+		for len(all) < 40 {
+			f := c.want("MESSAGE")
+			all = append(all, string(f.Body))
+			if len(all)%3 == 0 {
+				c.ack(f)
+			}
+		}
+		slices.Sort(all)
+		require.Len(t, slices.Compact(all), 40, "everything came once")
+	})
 }
 
 func TestWildcardSubscribe(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	p := dial(t, address, "1.2")
-	p.publish("orders.eu", "before")
-	for _, version := range []string{"1.0", "1.1", "1.2"} {
-		t.Run(version, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		p := dial(t, address, "1.2")
+		p.publish("orders.eu", "before")
+		for _, version := range []string{"1.0", "1.1", "1.2"} {
+			t.Log(version)
 			c := dial(t, address, version)
 			c.listen("1", "/queue/orders.>,/queue/orders.eu", "ack:client-individual")
 			if version == "1.0" {
@@ -140,49 +147,55 @@ func TestWildcardSubscribe(t *testing.T) {
 			}
 			c.wantReceipt("a")
 			c.Socket.Close()
-		})
-	}
-	require.Zero(t, log.Depth("orders.eu"))
-	require.Equal(t, 3, log.Depth("other"))
+		}
+		require.Zero(t, log.Depth("orders.eu"))
+		require.Equal(t, 3, log.Depth("other"))
+	})
 }
 
 // A rollback restores the messages of a wildcard consumer to the unacknowledged state.
 func TestWildcardTransaction(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	c.publish("a.1", "1")
-	c.publish("a.2", "2")
-	c.listen("1", "/queue/a.*", "ack:client", "activemq.prefetchSize:2")
-	c.want("MESSAGE")
-	second := c.want("MESSAGE")
-	for _, end := range []string{"ABORT", "COMMIT"} {
-		c.frame("BEGIN", "transaction:t")
-		c.ack(second, "transaction:t")
-		c.frame(end, "transaction:t", "receipt:"+end)
-		c.wantReceipt(end)
-	}
-	require.Zero(t, log.Depth("a.1")+log.Depth("a.2"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		c.publish("a.1", "1")
+		c.publish("a.2", "2")
+		c.listen("1", "/queue/a.*", "ack:client", "activemq.prefetchSize:2")
+		c.want("MESSAGE")
+		second := c.want("MESSAGE")
+		for _, end := range []string{"ABORT", "COMMIT"} {
+			c.frame("BEGIN", "transaction:t")
+			c.ack(second, "transaction:t")
+			c.frame(end, "transaction:t", "receipt:"+end)
+			c.wantReceipt(end)
+		}
+		require.Zero(t, log.Depth("a.1")+log.Depth("a.2"))
+	})
 }
 
 // A wildcard consumer does not prevent the removal of unused queues.
 func TestWildcardDoesNotRetainUnusedQueues(t *testing.T) {
-	log := brokertest.NewLog()
-	var b *broker.Broker
-	_, address := startServer(t, log, func(c *config) { b = c.Broker })
-	c := dial(t, address, "1.2")
-	c.listen("1", "/queue/>")
-	for range 3 {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		var b *broker.Broker
+		_, address := startServer(t, log, func(c *config) { b = c.Broker })
+		c := dial(t, address, "1.2")
+		c.listen("1", "/queue/>")
+		for range 3 {
+			o := dial(t, address, "1.2")
+			o.listen("1", "/queue/brief.x")
+			synctest.Wait()
+			require.EqualValues(t, 1, len(b.Admin().Snapshot()), "the queue is there")
+			o.frame("UNSUBSCRIBE", "id:1", "receipt:u")
+			o.wantReceipt("u")
+			synctest.Wait()
+			require.Zero(t, len(b.Admin().Snapshot()), "the queue is gone")
+		}
 		o := dial(t, address, "1.2")
-		o.listen("1", "/queue/brief.x")
-		eventually(t, "the queue is there", func() bool { return len(b.Admin().Snapshot()) == 1 })
-		o.frame("UNSUBSCRIBE", "id:1", "receipt:u")
-		o.wantReceipt("u")
-		eventually(t, "the queue is gone", func() bool { return len(b.Admin().Snapshot()) == 0 })
-	}
-	o := dial(t, address, "1.2")
-	o.publish("brief.x", "1")
-	c.wantFrom("/queue/brief.x", "1")
+		o.publish("brief.x", "1")
+		c.wantFrom("/queue/brief.x", "1")
+	})
 }
 
 // Copies of a message share its ID. Each ACK with that ID acknowledges one copy, also in a
@@ -191,7 +204,7 @@ func TestEachAckSettlesOneCopy(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1"} {
 		for _, transaction := range []string{"", "tx"} {
 			for _, order := range []string{"xyxy", "xyyx", "xxyy"} {
-				t.Run(version+transaction+order, func(t *testing.T) {
+				memnet.Run(t, version+transaction+order, func(t *testing.T) {
 					log := brokertest.NewLog()
 					_, address := startServer(t, log)
 					c := dial(t, address, version)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -14,35 +14,36 @@ import (
 
 // The default configuration has the behaviour that ActiveMQ clients rely on.
 func TestActiveMQConformance(t *testing.T) {
-	batontest.Long(t, "waits for frames that must not arrive")
-	t.Parallel()
-	_, address := startServer(t, brokertest.NewLog())
-	stomptest.Run(t, stomptest.Baton, address, stomptest.Plain)
-	stomptest.Run(t, stomptest.Baton, address, stomptest.Consumers)
+	for _, file := range []string{stomptest.Plain, stomptest.Consumers} {
+		stomptest.RunInVirtualTime(t, stomptest.Baton, file, func(t *testing.T) string {
+			_, address := startServer(t, brokertest.NewLog())
+			return address
+		})
+	}
 }
 
 // The compatibility setting reproduces further ActiveMQ behaviour.
 func TestActiveMQCompatibilityMode(t *testing.T) {
-	batontest.Long(t, "waits for frames that must not arrive")
-	t.Parallel()
-	log := brokertest.NewLog()
-	_, address := startServer(t, log, func(c *config) {
-		c.LikeActiveMQ = true
-		c.Broker.Close()
-		c.Broker = log.Broker(t, func(b *broker.Config) {
-			like, err := policy.Like("activemq")
-			require.NoError(t, err)
-			b.Policies = policy.Table(nil).WithFallback(like)
-		})
-	})
+	like, err := policy.Like("activemq")
+	require.NoError(t, err)
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
-		stomptest.Run(t, stomptest.BatonLikeActiveMQ, address, file)
+		stomptest.RunInVirtualTime(t, stomptest.BatonLikeActiveMQ, file, func(t *testing.T) string {
+			log := brokertest.NewLog()
+			_, address := startServer(t, log, func(c *config) {
+				c.LikeActiveMQ = true
+				c.Broker.Close()
+				c.Broker = log.Broker(t, func(b *broker.Config) { b.Policies = policy.Table(nil).WithFallback(like) })
+			})
+			return address
+		})
 	}
 }
 
 // Client libraries select their ActiveMQ features by the server header.
 func TestServerHeaderInActiveMQMode(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.LikeActiveMQ = true })
-	f := dialRaw(t, address).connect("1.2")
-	require.Equal(t, "ActiveMQ-compatible baton", f.Get("server"))
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.LikeActiveMQ = true })
+		f := dialRaw(t, address).connect("1.2")
+		require.Equal(t, "ActiveMQ-compatible baton", f.Get("server"))
+	})
 }

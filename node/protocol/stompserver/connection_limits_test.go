@@ -18,109 +18,81 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
 	"baton/node/protocol/connector"
 )
 
-// pipeListener accepts in-memory connections, for tests in a synctest bubble.
-type pipeListener struct {
-	conns chan net.Conn
-	end   chan struct{}
+// startUnbuffered starts a server whose connections have no buffers. It needs virtual time.
+func startUnbuffered(t *testing.T, change ...func(*config)) (*connector.Server, string) {
+	memnet.NetworkOf(t).SetBufferSize(0)
+	return startServer(t, brokertest.NewLog(), change...)
 }
 
-func newPipes() *pipeListener { return &pipeListener{make(chan net.Conn), make(chan struct{})} }
+// wrapConns makes a server use wrap(c) in place of each connection c that it accepts.
+func wrapConns(wrap func(net.Conn) net.Conn) func(*config) {
+	return func(c *config) { c.Listener = wrappingListener{c.Listener, wrap} }
+}
 
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.end:
-		return nil, net.ErrClosed
+type wrappingListener struct {
+	net.Listener
+	wrap func(net.Conn) net.Conn
+}
+
+func (l wrappingListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
-}
-
-func (l *pipeListener) Close() error {
-	close(l.end)
-	return nil
-}
-func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
-
-func (l *pipeListener) dial(t *testing.T) *client {
-	a, b := net.Pipe()
-	l.conns <- b
-	return newClient(t, a)
-}
-
-// servePipes runs a server in the synctest bubble of t.
-func servePipes(t *testing.T, change ...func(*config)) *pipeListener {
-	_, l := serveOnPipes(t, change...)
-	return l
-}
-
-func serveOnPipes(t *testing.T, change ...func(*config)) (*connector.Server, *pipeListener) {
-	l := newPipes()
-	log := brokertest.NewLog()
-	cfg := config{Listener: l, Config: connector.Config{Broker: log.Broker(t)}}
-	for _, f := range change {
-		f(&cfg)
-	}
-	s, err := newServer(cfg)
-	require.NoError(t, err)
-	go s.Serve()
-	t.Cleanup(func() { s.Close("end of test") })
-	return s, l
+	return l.wrap(nc), nil
 }
 
 func TestHeartBeats(t *testing.T) {
-	t.Run("server heartbeats arrive in time", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := servePipes(t).dial(t)
-			f := c.connect("1.2", "heart-beat:0,1000")
-			require.Equal(t, "1000,0", f.Get("heart-beat"))
-			last := time.Now()
-			for range 20 {
-				b := make([]byte, 1)
-				c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
-				_, err := io.ReadFull(c.Socket, b)
-				require.NoError(t, err)
-				require.Equal(t, "\n", string(b))
-				require.LessOrEqual(t, time.Since(last), time.Second)
-				require.GreaterOrEqual(t, time.Since(last), 900*time.Millisecond, "more often than was asked for")
-				last = time.Now()
-			}
-		})
+	memnet.Run(t, "server heartbeats arrive in time", func(t *testing.T) {
+		_, address := startUnbuffered(t)
+		c := dialRaw(t, address)
+		f := c.connect("1.2", "heart-beat:0,1000")
+		require.Equal(t, "1000,0", f.Get("heart-beat"))
+		last := time.Now()
+		for range 20 {
+			b := make([]byte, 1)
+			c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+			_, err := io.ReadFull(c.Socket, b)
+			require.NoError(t, err)
+			require.Equal(t, "\n", string(b))
+			require.LessOrEqual(t, time.Since(last), time.Second)
+			require.GreaterOrEqual(t, time.Since(last), 900*time.Millisecond, "more often than was asked for")
+			last = time.Now()
+		}
 	})
-	t.Run("a silent client is disconnected after the grace period", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := servePipes(t).dial(t)
-			require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
-			for range 10 { // each heartbeat is late, but within the grace period
-				batontest.AdvanceClock(1900 * time.Millisecond)
-				c.raw("\n")
-			}
-			begin := time.Now()
-			c.wantClosed()
-			require.Equal(t, 2*time.Second, time.Since(begin))
-		})
+	memnet.Run(t, "a silent client is disconnected after the grace period", func(t *testing.T) {
+		_, address := startUnbuffered(t)
+		c := dialRaw(t, address)
+		require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
+		for range 10 { // each heartbeat is late, but within the grace period
+			batontest.AdvanceClock(1900 * time.Millisecond)
+			c.raw("\n")
+		}
+		begin := time.Now()
+		c.wantClosed()
+		require.Equal(t, 2*time.Second, time.Since(begin))
 	})
-	t.Run("the grace period is configurable", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := servePipes(t, func(c *config) { c.HeartBeatGrace = 16 }).dial(t)
-			c.connect("1.2", "heart-beat:1000,0")
-			begin := time.Now()
-			c.wantClosed()
-			require.Equal(t, 16*time.Second, time.Since(begin))
-		})
+	memnet.Run(t, "the grace period is configurable", func(t *testing.T) {
+		_, address := startUnbuffered(t, func(c *config) { c.HeartBeatGrace = 16 })
+		c := dialRaw(t, address)
+		c.connect("1.2", "heart-beat:1000,0")
+		begin := time.Now()
+		c.wantClosed()
+		require.Equal(t, 16*time.Second, time.Since(begin))
 	})
-	t.Run("no heartbeats were negotiated", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := servePipes(t).dial(t)
-			c.connect("1.2")
-			batontest.AdvanceClock(24 * time.Hour)
-			c.publish("q", "1")
-		})
+	memnet.Run(t, "no heartbeats were negotiated", func(t *testing.T) {
+		_, address := startUnbuffered(t)
+		c := dialRaw(t, address)
+		c.connect("1.2")
+		batontest.AdvanceClock(24 * time.Hour)
+		c.publish("q", "1")
 	})
 }
 
@@ -131,37 +103,36 @@ func TestConnectTimeout(t *testing.T) {
 		"slow CONNECT frame": "CONNECT\n" + strings.Repeat("a:b\n", 30),
 		"heartbeats only":    strings.Repeat("\n", 60),
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := servePipes(t).dial(t)
-				begin := time.Now()
-				dripped := make(chan struct{})
-				go func() {
-					defer close(dripped)
-					for _, b := range []byte(drip) {
-						batontest.AdvanceClock(time.Second)
-						if _, err := c.Socket.Write([]byte{b}); err != nil {
-							return
-						}
+		memnet.Run(t, name, func(t *testing.T) {
+			_, address := startUnbuffered(t)
+			c := dialRaw(t, address)
+			begin := time.Now()
+			dripped := make(chan struct{})
+			go func() {
+				defer close(dripped)
+				for _, b := range []byte(drip) {
+					batontest.AdvanceClock(time.Second)
+					if _, err := c.Socket.Write([]byte{b}); err != nil {
+						return
 					}
-				}()
-				c.Socket.SetReadDeadline(begin.Add(time.Hour))
-				_, err := c.Decoder.Next()
-				require.Error(t, err)
-				require.False(t, errors.Is(err, os.ErrDeadlineExceeded))
-				require.Equal(t, 30*time.Second, time.Since(begin))
-				<-dripped
-			})
+				}
+			}()
+			c.Socket.SetReadDeadline(begin.Add(time.Hour))
+			_, err := c.Decoder.Next()
+			require.Error(t, err)
+			require.False(t, errors.Is(err, os.ErrDeadlineExceeded))
+			require.Equal(t, 30*time.Second, time.Since(begin))
+			<-dripped
 		})
 	}
 }
 
 func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := servePipes(t, func(c *config) { c.WriteTimeout = 30 * time.Second })
-		slow := l.dial(t)
-		other := l.dial(t)
-		p := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startUnbuffered(t, func(c *config) { c.WriteTimeout = 30 * time.Second })
+		slow := dialRaw(t, address)
+		other := dialRaw(t, address)
+		p := dialRaw(t, address)
 		slow.connect("1.2")
 		other.connect("1.2")
 		p.connect("1.2")
@@ -182,69 +153,74 @@ func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 // A client that stops reading costs a bounded amount of memory, and its
 // messages stay in the queue.
 func TestOutputIsBounded(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log, func(c *config) { c.MaxOutput = 64 << 10 })
-	p := dial(t, address, "1.2")
-	const n, size = 100, 256 << 10
-	for i := range n {
-		p.send("q", strings.Repeat("x", size), "receipt:"+strconv.Itoa(i))
-		p.wantReceipt(strconv.Itoa(i))
-	}
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
-	c := dial(t, address, "1.2")
-	c.Socket.(*net.TCPConn).SetReadBuffer(64 << 10)
-	c.subscribe("q", "client-individual")
-	c.want("MESSAGE")
-	p.publish("other", "1") // other clients are still served
-	runtime.GC()
-	runtime.ReadMemStats(&after)
-	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
-	for range n - 1 { // all messages arrive when the client reads again
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log, func(c *config) { c.MaxOutput = 64 << 10 })
+		p := dial(t, address, "1.2")
+		const n, size = 100, 256 << 10
+		for i := range n {
+			p.send("q", strings.Repeat("x", size), "receipt:"+strconv.Itoa(i))
+			p.wantReceipt(strconv.Itoa(i))
+		}
+		var before, after runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&before)
+		c := dial(t, address, "1.2")
+		c.subscribe("q", "client-individual")
 		c.want("MESSAGE")
-	}
+		p.publish("other", "1") // other clients are still served
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+		require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
+		for range n - 1 { // all messages arrive when the client reads again
+			c.want("MESSAGE")
+		}
+	})
 }
 
 // The server stops reading from a client that does not read its receipts.
 func TestUnreadReceiptsCauseBackpressure(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log, func(c *config) { c.MaxOutput = 16 << 10 })
-	c := dial(t, address, "1.2")
-	c.Socket.(*net.TCPConn).SetReadBuffer(8 << 10)
-	frame := "ABORT\nreceipt:" + strings.Repeat("r", 8000) + "\n\n\x00"
-	sent := 0
-	for {
-		c.Socket.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
-		if _, err := io.WriteString(c.Socket, frame); err != nil {
-			require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-			break
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log, func(c *config) { c.MaxOutput = 16 << 10 })
+		c := dial(t, address, "1.2")
+		frame := "ABORT\nreceipt:" + strings.Repeat("r", 8000) + "\n\n\x00"
+		sent := 0
+		for {
+			c.Socket.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
+			if _, err := io.WriteString(c.Socket, frame); err != nil {
+				require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+				break
+			}
+			sent += len(frame)
+			require.Less(t, sent, 256<<20, "the server reads without end")
 		}
-		sent += len(frame)
-		require.Less(t, sent, 256<<20, "the server reads without end")
-	}
+	})
 }
 
 func TestConnectionFlood(t *testing.T) {
-	s, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnections = 20 })
-	var kept []*client
-	for range 20 {
-		kept = append(kept, dial(t, address, "1.2"))
-	}
-	for range 50 {
-		c := dialRaw(t, address)
-		c.wantError("too many connections")
-		c.wantClosed()
-	}
-	eventually(t, "the refused are counted", func() bool {
-		return s.Stats().Refused == 50 && s.Stats().Connections == 20
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnections = 20 })
+		var kept []*client
+		for range 20 {
+			kept = append(kept, dial(t, address, "1.2"))
+		}
+		for range 50 {
+			c := dialRaw(t, address)
+			c.wantError("too many connections")
+			c.wantClosed()
+		}
+		eventually(t, "the refused are counted", func() bool {
+			return s.Stats().Refused == 50 && s.Stats().Connections == 20
+		})
+		kept[0].publish("q", "1")
+		kept[0].frame("DISCONNECT")
+		kept[0].wantClosed()
+		kept[0].Socket.Close()
+		synctest.Wait()
+		require.EqualValues(t, 19, s.Stats().Connections, "room")
+		dial(t, address, "1.2").publish("q", "2")
 	})
-	kept[0].publish("q", "1")
-	kept[0].frame("DISCONNECT")
-	kept[0].wantClosed()
-	kept[0].Socket.Close()
-	eventually(t, "room", func() bool { return s.Stats().Connections == 19 })
-	dial(t, address, "1.2").publish("q", "2")
 }
 
 // Unauthenticated connections cannot lock out new clients or displace logged-in ones.
@@ -253,7 +229,7 @@ func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
 		"node limit":    {MaxConnections: 5},
 		"address limit": {MaxConnectionsPerAddress: 5},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			_, address := startServer(t, brokertest.NewLog(), func(c *config) {
 				c.MaxConnections = limits.MaxConnections
 				c.MaxConnectionsPerAddress = limits.MaxConnectionsPerAddress
@@ -275,13 +251,16 @@ func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
 }
 
 func TestConnectionsPerAddress(t *testing.T) {
-	s, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnectionsPerAddress = 2 })
-	a := dial(t, address, "1.2")
-	dial(t, address, "1.2")
-	dialRaw(t, address).wantError("too many connections")
-	a.Socket.Close()
-	eventually(t, "room", func() bool { return s.Stats().Connections == 1 })
-	dial(t, address, "1.2")
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnectionsPerAddress = 2 })
+		a := dial(t, address, "1.2")
+		dial(t, address, "1.2")
+		dialRaw(t, address).wantError("too many connections")
+		a.Socket.Close()
+		synctest.Wait()
+		require.EqualValues(t, 1, s.Stats().Connections, "room")
+		dial(t, address, "1.2")
+	})
 }
 
 // goroutines returns the stacks of the goroutines of servers and brokers. It excludes the
@@ -300,46 +279,49 @@ func goroutines() (list []string) {
 }
 
 func TestFailedConnectionsLeakNothing(t *testing.T) {
-	seed := batontest.Seed(t)
-	rng := rand.New(rand.NewPCG(seed, 1))
-	log := brokertest.NewLog()
-	s, address := startServer(t, log, func(c *config) {
-		c.Broker.Close() // every fifth connection takes the message and breaks
-		c.Broker = log.Broker(t, func(b *broker.Config) {
-			b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = -1 })
+	memnet.Test(t, func(t *testing.T) {
+		seed := batontest.Seed(t)
+		rng := rand.New(rand.NewPCG(seed, 1))
+		log := brokertest.NewLog()
+		s, address := startServer(t, log, func(c *config) {
+			c.Broker.Close() // every fifth connection takes the message and breaks
+			c.Broker = log.Broker(t, func(b *broker.Config) {
+				b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = -1 })
+			})
 		})
-	})
-	dial(t, address, "1.2").publish("q", "1")
-	base := len(goroutines())
-	hello := "CONNECT\naccept-version:1.2\n\n\x00"
-	for i := range 1000 {
-		nc, err := net.Dial("tcp", address)
-		require.NoError(t, err)
-		switch i % 5 {
-		case 0:
-			b := make([]byte, rng.IntN(2000))
-			for i := range b {
-				b[i] = byte(rng.Uint32())
+		dial(t, address, "1.2").publish("q", "1")
+		base := len(goroutines())
+		hello := "CONNECT\naccept-version:1.2\n\n\x00"
+		for i := range 1000 {
+			nc, err := memnet.Dial(t, address)
+			require.NoError(t, err)
+			switch i % 5 {
+			case 0:
+				b := make([]byte, rng.IntN(2000))
+				for i := range b {
+					b[i] = byte(rng.Uint32())
+				}
+				nc.Write(b)
+			case 1:
+				io.WriteString(nc, hello+"SEND\ndestination:/queue/q\ncontent-length:1000000\n\nabc")
+			case 2:
+				io.WriteString(nc, hello+"SUBSCRIBE\nid:1\ndestination:/queue/q\nack:client\n\n\x00SUBSCRIBE\nid:1\n\n\x00")
+			case 3:
+				io.WriteString(nc, hello+"SEND\n:\n\n\x00")
+			case 4:
+				fmt.Fprintf(nc, "%.*s", rng.IntN(len(hello)), hello)
 			}
-			nc.Write(b)
-		case 1:
-			io.WriteString(nc, hello+"SEND\ndestination:/queue/q\ncontent-length:1000000\n\nabc")
-		case 2:
-			io.WriteString(nc, hello+"SUBSCRIBE\nid:1\ndestination:/queue/q\nack:client\n\n\x00SUBSCRIBE\nid:1\n\n\x00")
-		case 3:
-			io.WriteString(nc, hello+"SEND\n:\n\n\x00")
-		case 4:
-			fmt.Fprintf(nc, "%.*s", rng.IntN(len(hello)), hello)
+			nc.Close()
 		}
-		nc.Close()
-	}
-	eventually(t, "connections end", func() bool { return s.Stats().Connections == 1 })
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		left := goroutines()
-		require.LessOrEqual(t, len(left), base, strings.Join(left, "\n\n"))
-	}, patience, time.Millisecond)
-	require.Zero(t, s.Stats().Panics)
-	c := dial(t, address, "1.2")
-	c.subscribe("q", "auto")
-	c.wantBodies("1")
+		synctest.Wait()
+		require.EqualValues(t, 1, s.Stats().Connections, "connections end")
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			left := goroutines()
+			require.LessOrEqual(t, len(left), base, strings.Join(left, "\n\n"))
+		}, patience, time.Millisecond)
+		require.Zero(t, s.Stats().Panics)
+		c := dial(t, address, "1.2")
+		c.subscribe("q", "auto")
+		c.wantBodies("1")
+	})
 }

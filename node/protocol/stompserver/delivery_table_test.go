@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
 )
@@ -17,7 +18,7 @@ func TestAckByIDRemovesOnlyTheNamedMessage(t *testing.T) {
 		"1.1 composite":         {"1.1", "q,/queue/other", "q"},
 		"1.0 two subscriptions": {"1.0", "q", "other"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
 			producer := dial(t, address, "1.2", stomp.HeaderShovel+":true")

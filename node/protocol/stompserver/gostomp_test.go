@@ -14,6 +14,7 @@ import (
 
 // The third-party client go-stomp works with all STOMP versions.
 func TestGoStomp(t *testing.T) {
+	// Real time: go-stomp can leak a goroutine, which fails a test in virtual time.
 	for _, version := range []gostomp.Version{gostomp.V10, gostomp.V11, gostomp.V12} {
 		for _, mode := range []gostomp.AckMode{gostomp.AckAuto, gostomp.AckClient, gostomp.AckClientIndividual} {
 			t.Run(fmt.Sprintf("%s %s", version, mode), func(t *testing.T) {

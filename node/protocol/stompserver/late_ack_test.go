@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/node/protocol/stomp"
@@ -29,7 +30,7 @@ func forEachReconnect(t *testing.T, mode string, f func(*lateAckTest)) {
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		for _, like := range []bool{false, true} {
 			for _, failover := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s %s like=%t failover=%t", mode, version, like, failover), func(t *testing.T) {
+				memnet.Run(t, fmt.Sprintf("%s %s like=%t failover=%t", mode, version, like, failover), func(t *testing.T) {
 					x := &lateAckTest{t: t, log: brokertest.NewLog(), version: version}
 					x.reconnect(mode, like, failover)
 					f(x)

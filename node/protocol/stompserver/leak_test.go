@@ -19,6 +19,7 @@ import (
 
 // A closed connection retains no memory, whatever its client did.
 func TestClosedConnectionsRetainNoMemory(t *testing.T) {
+	// Real time: it measures the heap, which would include the in-memory network.
 	batontest.Long(t, "opens 9,000 connections")
 	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{

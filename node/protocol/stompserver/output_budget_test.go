@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/connector"
 )
 
@@ -19,16 +20,16 @@ const (
 )
 
 // serveBudget runs a server with a small output budget.
-func serveBudget(t *testing.T) (*connector.Server, *pipeListener) {
-	return serveOnPipes(t, func(cfg *config) {
+func serveBudget(t *testing.T) (*connector.Server, string) {
+	return startUnbuffered(t, func(cfg *config) {
 		cfg.OutputMemory = budgetMemory
 		cfg.Limits.Body = budgetMessage
 	})
 }
 
 // fillQueue sends large messages whose bodies start with their number.
-func fillQueue(l *pipeListener, t *testing.T, queue string, n int) {
-	p := l.dial(t)
+func fillQueue(t *testing.T, address, queue string, n int) {
+	p := dialRaw(t, address)
 	p.connect("1.2")
 	p.Socket.SetWriteDeadline(time.Time{})
 	fill := strings.Repeat("x", budgetMessage-3)
@@ -75,15 +76,15 @@ func heap() int64 {
 // Stalled consumers hold at most half of the output budget plus one message each. A consumer that
 // reads is not delayed, and no client is disconnected.
 func TestStalledConsumersUseBoundedMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveBudget(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serveBudget(t)
 		const slow = 40
-		fillQueue(l, t, "slow", 4*slow)
-		fillQueue(l, t, "fast", 50)
+		fillQueue(t, address, "slow", 4*slow)
+		fillQueue(t, address, "fast", 50)
 		before := heap()
 		var all []*client
 		for range slow {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.consume("slow")
 			all = append(all, c)
@@ -95,7 +96,7 @@ func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 		require.Zero(t, s.Stats().OutputWaiting)
 
 		began := time.Now()
-		fast := l.dial(t)
+		fast := dialRaw(t, address)
 		fast.connect("1.2")
 		fast.consumeAll(t, "fast", 50)
 		require.Less(t, time.Since(began), time.Second)
@@ -128,14 +129,14 @@ func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 // If stalled consumers use the whole output budget, the server disconnects as many as needed for a
 // consumer that reads. Their messages are redelivered, and no failed delivery is counted.
 func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveBudget(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serveBudget(t)
 		const slow = 300
-		fillQueue(l, t, "slow", slow)
-		fillQueue(l, t, "fast", 50)
+		fillQueue(t, address, "slow", slow)
+		fillQueue(t, address, "fast", 50)
 		before := heap()
 		for range slow {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.consume("slow")
 		}
@@ -145,7 +146,7 @@ func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 		require.Positive(t, s.Stats().OutputWaiting)
 
 		// Other clients still get receipts while the budget is exhausted.
-		c := l.dial(t)
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		c.consume("fast")
 		c.publish("other", "small")
@@ -154,12 +155,12 @@ func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 		c.Socket.Close()
 
 		began := time.Now()
-		fast := l.dial(t)
+		fast := dialRaw(t, address)
 		fast.connect("1.2")
 		fast.consumeAll(t, "fast", 50)
 		require.Less(t, time.Since(began), time.Minute)
 		fast.Socket.Close()
-		fast = l.dial(t)
+		fast = dialRaw(t, address)
 		fast.connect("1.2")
 		fast.frame("SUBSCRIBE", "id:1", "destination:/queue/slow", "ack:auto")
 		synctest.Wait()
@@ -172,17 +173,17 @@ func TestStalledConsumersAreEvictedUnderMemoryPressure(t *testing.T) {
 // Connections that wait to write the same large message share its body in memory, and use the
 // output budget once.
 func TestPendingOutputSharesLargeBody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveOnPipes(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startUnbuffered(t)
 		var all []*client
 		for range 30 {
-			c := l.dial(t)
+			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "receipt:r")
 			c.wantReceipt("r")
 			all = append(all, c)
 		}
-		p := l.dial(t)
+		p := dialRaw(t, address)
 		body := strings.Repeat("0123456789", 100_000)
 		p.connect("1.2")
 		before := heap()

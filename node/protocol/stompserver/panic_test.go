@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
@@ -33,25 +34,26 @@ func (l overreadingListener) Accept() (net.Conn, error) {
 }
 
 func TestPanicInDecoderEndsConnection(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	s, err := newServer(config{
-		Listener: overreadingListener{ln},
-		Config:   connector.Config{Broker: brokertest.NewLog().Broker(t)},
+	memnet.Test(t, func(t *testing.T) {
+		ln := memnet.Listen(t)
+		s, err := newServer(config{
+			Listener: overreadingListener{ln},
+			Config:   connector.Config{Broker: brokertest.NewLog().Broker(t)},
+		})
+		require.NoError(t, err)
+		go s.Serve()
+		defer s.Close("end of test")
+		for n := range 3 {
+			nc, err := memnet.Dial(t, ln.Addr().String())
+			require.NoError(t, err)
+			defer nc.Close()
+			_, err = nc.Write([]byte("CONNECT\n"))
+			require.NoError(t, err)
+			_, err = nc.Read(make([]byte, 1))
+			require.Error(t, err, "the connection is closed")
+			require.EqualValues(t, n+1, s.Stats().Panics)
+		}
 	})
-	require.NoError(t, err)
-	go s.Serve()
-	defer s.Close("end of test")
-	for n := range 3 {
-		nc, err := net.Dial("tcp", ln.Addr().String())
-		require.NoError(t, err)
-		defer nc.Close()
-		_, err = nc.Write([]byte("CONNECT\n"))
-		require.NoError(t, err)
-		_, err = nc.Read(make([]byte, 1))
-		require.Error(t, err, "the connection is closed")
-		require.EqualValues(t, n+1, s.Stats().Panics)
-	}
 }
 
 type panickingProposer struct{ *brokertest.Log }
@@ -61,17 +63,19 @@ func (panickingProposer) Propose(*record.Batch, func(broker.Outcome)) { panic("i
 // TestPanicInBrokerEndsProcess runs in a child process. The batch is proposed from a callback of
 // the decoder, where the panic must not be taken for a panic in a parser.
 func TestPanicInBrokerEndsProcess(t *testing.T) {
-	if os.Getenv("BATON_TEST_PANIC") != "" {
-		log := brokertest.NewLog()
-		b := log.Broker(t, func(c *broker.Config) { c.Proposer = panickingProposer{log} })
-		_, address := startServer(t, log, func(c *config) { c.Broker = b })
-		dial(t, address, "1.2").publish("q", "hello")
-		return
-	}
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInBrokerEndsProcess$")
-	cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
-	out, err := cmd.CombinedOutput()
-	require.Error(t, err)
-	require.Equal(t, 2, cmd.ProcessState.ExitCode())
-	require.Contains(t, string(out), "injected: the process exits")
+	memnet.Test(t, func(t *testing.T) {
+		if os.Getenv("BATON_TEST_PANIC") != "" {
+			log := brokertest.NewLog()
+			b := log.Broker(t, func(c *broker.Config) { c.Proposer = panickingProposer{log} })
+			_, address := startServer(t, log, func(c *config) { c.Broker = b })
+			dial(t, address, "1.2").publish("q", "hello")
+			return
+		}
+		cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInBrokerEndsProcess$")
+		cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
+		out, err := cmd.CombinedOutput()
+		require.Error(t, err)
+		require.Equal(t, 2, cmd.ProcessState.ExitCode())
+		require.Contains(t, string(out), "injected: the process exits")
+	})
 }

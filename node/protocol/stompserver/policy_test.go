@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -16,29 +17,31 @@ import (
 )
 
 func TestPrefetchAndMessageSizeByPolicy(t *testing.T) {
-	log := brokertest.NewLog()
-	address := startWith(t, log, func(p *policy.Policy) { p.Prefetch, p.Limits.MessageSize = 2, 10 })
-	c := dial(t, address, "1.2")
-	c.publish("q", numbers(1, 5)...)
-	c.send("q", strings.Repeat("x", 11), "receipt:r")
-	f := c.wantError("the body has 11 bytes; the limit for /queue/q is 10")
-	require.Equal(t, "r", f.Get("receipt-id"))
-	c.send("a,/queue/q", strings.Repeat("x", 11))
-	c.wantError("the limit for /queue/a is 10")
-	c.subscribe("q", "client-individual")
-	c.wantBodies("1", "2")
-	c.wantSilence()
-	d := dial(t, address, "1.2")
-	d.subscribe("q", "client-individual", "activemq.prefetchSize:3")
-	d.wantBodies("3", "4", "5")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		address := startWith(t, log, func(p *policy.Policy) { p.Prefetch, p.Limits.MessageSize = 2, 10 })
+		c := dial(t, address, "1.2")
+		c.publish("q", numbers(1, 5)...)
+		c.send("q", strings.Repeat("x", 11), "receipt:r")
+		f := c.wantError("the body has 11 bytes; the limit for /queue/q is 10")
+		require.Equal(t, "r", f.Get("receipt-id"))
+		c.send("a,/queue/q", strings.Repeat("x", 11))
+		c.wantError("the limit for /queue/a is 10")
+		c.subscribe("q", "client-individual")
+		c.wantBodies("1", "2")
+		c.wantSilence()
+		d := dial(t, address, "1.2")
+		d.subscribe("q", "client-individual", "activemq.prefetchSize:3")
+		d.wantBodies("3", "4", "5")
+	})
 }
 
 // A send to a full queue blocks, while acknowledgements on the same connection proceed. After the
 // timeout the producer gets an ERROR and stays connected.
 func TestFullQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) {
+		_, address := startUnbuffered(t, func(c *config) {
 			c.Broker.Close()
 			c.Broker = log.Broker(t, func(b *broker.Config) {
 				b.Policies = brokertest.Policies(func(p *policy.Policy) {
@@ -46,7 +49,7 @@ func TestFullQueue(t *testing.T) {
 				})
 			})
 		})
-		c := l.dial(t)
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		c.publish("q", "1", "2")
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
@@ -57,7 +60,7 @@ func TestFullQueue(t *testing.T) {
 			f = c.wantBoth(fmt.Sprint(i))
 			require.Equal(t, fmt.Sprint(i-1), string(f.Body))
 		}
-		c = l.dial(t) // a producer that receives nothing stays connected after a refusal
+		c = dialRaw(t, address) // a producer that receives nothing stays connected after a refusal
 		c.connect("1.2")
 		began := time.Now()
 		c.send("q", "no room", "receipt:late")
@@ -84,9 +87,9 @@ func TestFullQueue(t *testing.T) {
 
 // A blocked send is stored when the queue has space, even if its connection was lost.
 func TestBlockedSendSurvivesConnectionLoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) {
+		_, address := startUnbuffered(t, func(c *config) {
 			c.Broker.Close()
 			c.Broker = log.Broker(t, func(b *broker.Config) {
 				b.Policies = brokertest.Policies(func(p *policy.Policy) {
@@ -94,7 +97,7 @@ func TestBlockedSendSurvivesConnectionLoss(t *testing.T) {
 				})
 			})
 		})
-		c := l.dial(t)
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		c.publish("q", "1")
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
@@ -104,7 +107,7 @@ func TestBlockedSendSurvivesConnectionLoss(t *testing.T) {
 		synctest.Wait()
 		c.Socket.Close()
 		synctest.Wait() // the broker returns message 1 before the next consumer subscribes
-		d := l.dial(t)
+		d := dialRaw(t, address)
 		d.connect("1.2")
 		d.subscribe("q", "client-individual", "activemq.prefetchSize:1")
 		for _, want := range []string{"1", "2", "3"} {

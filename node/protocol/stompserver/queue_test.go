@@ -4,95 +4,109 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stompserver"
 )
 
 func TestUncommittedMessagesAreNotDeliveredOrConfirmed(t *testing.T) {
-	log := brokertest.NewLog()
-	var first atomic.Int64
-	s, address := startServer(t, log, func(c *config) { c.OnFirstReceipt = func() { first.Add(1) } })
-	consumer := dial(t, address, "1.2")
-	consumer.subscribe("q", "auto")
-	producer := dial(t, address, "1.2")
-	log.Hold()
-	producer.send("q", "1", "receipt:r1")
-	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-	consumer.wantSilence()
-	producer.wantSilence()
-	require.Zero(t, first.Load())
-	log.Release()
-	producer.wantReceipt("r1")
-	consumer.wantBodies("1")
-	eventually(t, "the first receipt is told of", func() bool { return first.Load() == 1 }) // counted shortly after it is sent
-	producer.publish("q", "2")
-	producer.wantSilence() // the server has finished processing that receipt
-	require.EqualValues(t, 1, first.Load(), "once")
-	eventually(t, "auto acks", func() bool { return log.Depth("q") == 0 })
-	eventually(t, "three receipts counted", func() bool { return s.Stats().Receipts >= 3 }) // counted shortly after they are sent
-	require.Equal(t, uint64(3), s.Stats().Receipts)
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		var first atomic.Int64
+		s, address := startServer(t, log, func(c *config) { c.OnFirstReceipt = func() { first.Add(1) } })
+		consumer := dial(t, address, "1.2")
+		consumer.subscribe("q", "auto")
+		producer := dial(t, address, "1.2")
+		log.Hold()
+		producer.send("q", "1", "receipt:r1")
+		synctest.Wait()
+		require.EqualValues(t, 1, log.Waiting(), "the proposal")
+		consumer.wantSilence()
+		producer.wantSilence()
+		require.Zero(t, first.Load())
+		log.Release()
+		producer.wantReceipt("r1")
+		consumer.wantBodies("1")
+		synctest.Wait()
+		require.EqualValues(t, 1, first.Load(), "the first receipt is told of") // counted shortly after it is sent
+		producer.publish("q", "2")
+		producer.wantSilence() // the server has finished processing that receipt
+		require.EqualValues(t, 1, first.Load(), "once")
+		synctest.Wait()
+		require.Zero(t, log.Depth("q"), "auto acks")
+		eventually(t, "three receipts counted", func() bool { return s.Stats().Receipts >= 3 }) // counted shortly after they are sent
+		require.Equal(t, uint64(3), s.Stats().Receipts)
+	})
 }
 
 func TestReceiptsArriveInOrder(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	log.Hold()
-	// Each send is proposed separately, because the server's response proves that it has read the
-	// frame.
-	for _, r := range numbers(1, 5) {
-		c.send("q", r, "receipt:"+r)
-		c.wantSilence()
-	}
-	c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "receipt:6", "ack:client")
-	c.frame("UNSUBSCRIBE", "id:1", "receipt:7")
-	c.frame("DISCONNECT", "receipt:8")
-	eventually(t, "all proposals", func() bool { return log.Waiting() == 5 })
-	log.Release()
-	for _, r := range numbers(1, 6) {
-		c.wantReceipt(r)
-	}
-	for { // messages may arrive between the two receipts
-		f, err := c.Next()
-		require.NoError(t, err)
-		if f.Command == "RECEIPT" {
-			require.Equal(t, "7", f.Get("receipt-id"))
-			break
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		log.Hold()
+		// Each send is proposed separately, because the server's response proves that it has read the
+		// frame.
+		for _, r := range numbers(1, 5) {
+			c.send("q", r, "receipt:"+r)
+			c.wantSilence()
 		}
-	}
-	c.wantReceipt("8")
-	c.wantClosed()
-	require.Equal(t, 5, log.Depth("q"))
+		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "receipt:6", "ack:client")
+		c.frame("UNSUBSCRIBE", "id:1", "receipt:7")
+		c.frame("DISCONNECT", "receipt:8")
+		synctest.Wait()
+		require.EqualValues(t, 5, log.Waiting(), "all proposals")
+		log.Release()
+		for _, r := range numbers(1, 6) {
+			c.wantReceipt(r)
+		}
+		for { // messages may arrive between the two receipts
+			f, err := c.Next()
+			require.NoError(t, err)
+			if f.Command == "RECEIPT" {
+				require.Equal(t, "7", f.Get("receipt-id"))
+				break
+			}
+		}
+		c.wantReceipt("8")
+		c.wantClosed()
+		require.Equal(t, 5, log.Depth("q"))
+	})
 }
 
 // Pipelined sends are batched into few proposals, and the window bounds how far the server reads
 // ahead.
 func TestSendWindowBoundsReadAhead(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log, func(c *config) {
-		c.Broker.Close()
-		c.Broker = log.Broker(t, func(b *broker.Config) { b.InFlight, b.BatchRecords = 20, 10 })
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log, func(c *config) {
+			c.Broker.Close()
+			c.Broker = log.Broker(t, func(b *broker.Config) { b.InFlight, b.BatchRecords = 20, 10 })
+		})
+		c := dial(t, address, "1.2")
+		log.Hold()
+		all := ""
+		for _, r := range numbers(1, 100) {
+			all += "SEND\ndestination:/queue/q\nreceipt:" + r + "\n\n" + r + "\x00"
+		}
+		c.raw(all)
+		synctest.Wait()
+		require.EqualValues(t, 2, log.Waiting(), "two proposals")
+		require.True(t, log.Commit(1))
+		synctest.Wait()
+		require.EqualValues(t, 2, log.Waiting(), "the next one")
+		require.Equal(t, 3, log.Proposed())
+		log.Release()
+		for _, r := range numbers(1, 100) {
+			c.wantReceipt(r)
+		}
+		require.LessOrEqual(t, log.Proposed(), 20)
 	})
-	c := dial(t, address, "1.2")
-	log.Hold()
-	all := ""
-	for _, r := range numbers(1, 100) {
-		all += "SEND\ndestination:/queue/q\nreceipt:" + r + "\n\n" + r + "\x00"
-	}
-	c.raw(all)
-	eventually(t, "two proposals", func() bool { return log.Waiting() == 2 })
-	require.True(t, log.Commit(1))
-	eventually(t, "the next one", func() bool { return log.Waiting() == 2 })
-	require.Equal(t, 3, log.Proposed())
-	log.Release()
-	for _, r := range numbers(1, 100) {
-		c.wantReceipt(r)
-	}
-	require.LessOrEqual(t, log.Proposed(), 20)
 }
 
 // A SEND without a receipt is stored even if the client disconnects immediately.
@@ -102,13 +116,14 @@ func TestSendBeforeDisconnectIsStored(t *testing.T) {
 		"disconnect":                 "DISCONNECT\n\n\x00",
 		"malformed frame after SEND": ":\n\n\x00",
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
 			c := dial(t, address, "1.2")
 			c.raw("SEND\ndestination:/queue/q\n\n1\x00" + end)
 			c.Socket.Close()
-			eventually(t, "the message", func() bool { return log.Depth("q") == 1 })
+			synctest.Wait()
+			require.EqualValues(t, 1, log.Depth("q"), "the message")
 		})
 	}
 }
@@ -122,7 +137,7 @@ func TestUnacknowledgedMessagesAreRequeuedInOrder(t *testing.T) {
 			c.wantReceipt("u")
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			var br *broker.Broker
 			_, address := startServer(t, log, func(c *config) { br = c.Broker })
@@ -136,7 +151,8 @@ func TestUnacknowledgedMessagesAreRequeuedInOrder(t *testing.T) {
 			a.ack(got[2], "receipt:a") // frees credit
 			require.Equal(t, "7", string(a.wantBoth("a").Body))
 			leave(a)
-			eventually(t, "it has gone", func() bool { return br.Stats().Subscriptions == 0 })
+			synctest.Wait()
+			require.Zero(t, br.Stats().Subscriptions, "it has gone")
 			b := dial(t, address, "1.2")
 			b.subscribe("q", "client-individual")
 			again := b.wantBodies("1", "2", "4", "5", "6", "7", "8", "9", "10")
@@ -156,7 +172,7 @@ func TestAckModes(t *testing.T) {
 		c.subscribe("q", mode, headers...)
 		return log, c, address
 	}
-	t.Run("ACK is cumulative in client mode", func(t *testing.T) {
+	memnet.Run(t, "ACK is cumulative in client mode", func(t *testing.T) {
 		log, c, address := start(t, "client")
 		got := c.wantBodies(numbers(1, 5)...)
 		c.ack(got[2], "receipt:a")
@@ -169,25 +185,26 @@ func TestAckModes(t *testing.T) {
 		d.subscribe("q", "auto")
 		d.wantBodies("4", "5")
 	})
-	t.Run("client-individual", func(t *testing.T) {
+	memnet.Run(t, "client-individual", func(t *testing.T) {
 		log, c, _ := start(t, "client-individual")
 		got := c.wantBodies(numbers(1, 5)...)
 		c.ack(got[3], "receipt:a")
 		c.wantReceipt("a")
 		require.Equal(t, 4, log.Depth("q"))
 	})
-	t.Run("auto", func(t *testing.T) {
+	memnet.Run(t, "auto", func(t *testing.T) {
 		log, c, _ := start(t, "auto")
 		c.wantBodies(numbers(1, 5)...)
-		eventually(t, "acks", func() bool { return log.Depth("q") == 0 })
+		synctest.Wait()
+		require.Zero(t, log.Depth("q"), "acks")
 	})
-	t.Run("ACK in auto mode", func(t *testing.T) {
+	memnet.Run(t, "ACK in auto mode", func(t *testing.T) {
 		_, c, _ := start(t, "auto")
 		c.wantBodies(numbers(1, 5)...)
 		c.frame("ACK", "id:1-1", "receipt:x")
 		require.Equal(t, "x", c.wantError("no unacknowledged message").Get("receipt-id"))
 	})
-	t.Run("unknown ack IDs", func(t *testing.T) {
+	memnet.Run(t, "unknown ack IDs", func(t *testing.T) {
 		_, c, _ := start(t, "client")
 		c.wantBodies(numbers(1, 5)...)
 		for _, id := range []string{"", "1", "1-", "-1", "1-0", "1-99", "9-1", "x-y", "1-1-1", "18446744073709551616-1"} {
@@ -197,7 +214,7 @@ func TestAckModes(t *testing.T) {
 		c.frame("ACK")
 		c.wantError("requires an id")
 	})
-	t.Run("nack requeues the message", func(t *testing.T) {
+	memnet.Run(t, "nack requeues the message", func(t *testing.T) {
 		log, c, _ := start(t, "client-individual", "activemq.prefetchSize:2")
 		got := c.wantBodies("1", "2")
 		c.frame("NACK", "id:"+got[0].Get("ack"), "receipt:n")
@@ -210,7 +227,7 @@ func TestAckModes(t *testing.T) {
 		c.wantError("no unacknowledged message")
 		require.Equal(t, 5, log.Depth("q"))
 	})
-	t.Run("nack is cumulative in client mode", func(t *testing.T) {
+	memnet.Run(t, "nack is cumulative in client mode", func(t *testing.T) {
 		_, c, _ := start(t, "client", "activemq.prefetchSize:3")
 		got := c.wantBodies("1", "2", "3")
 		c.frame("NACK", "id:"+got[1].Get("ack"))
@@ -219,111 +236,123 @@ func TestAckModes(t *testing.T) {
 }
 
 func TestPrefetch(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("q", numbers(1, 9)...)
-	a := dial(t, address, "1.2")
-	a.subscribe("q", "client-individual", "activemq.prefetchSize:2")
-	got := a.wantBodies("1", "2")
-	a.wantSilence()
-	b := dial(t, address, "1.2")
-	b.subscribe("q", "client-individual", "activemq.prefetchSize:1")
-	b.wantBodies("3")
-	b.wantSilence()
-	a.ack(got[1])
-	a.wantBodies("4")
-	a.wantSilence()
-	b.wantSilence()
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("q", numbers(1, 9)...)
+		a := dial(t, address, "1.2")
+		a.subscribe("q", "client-individual", "activemq.prefetchSize:2")
+		got := a.wantBodies("1", "2")
+		a.wantSilence()
+		b := dial(t, address, "1.2")
+		b.subscribe("q", "client-individual", "activemq.prefetchSize:1")
+		b.wantBodies("3")
+		b.wantSilence()
+		a.ack(got[1])
+		a.wantBodies("4")
+		a.wantSilence()
+		b.wantSilence()
+	})
 }
 
 func TestRoundRobin(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	a := dial(t, address, "1.2")
-	b := dial(t, address, "1.2")
-	a.subscribe("q", "client")
-	b.subscribe("q", "client")
-	a.wantSilence() // both subscriptions are now active
-	b.wantSilence()
-	dial(t, address, "1.2").publish("q", numbers(1, 6)...)
-	a.wantBodies("1", "3", "5")
-	b.wantBodies("2", "4", "6")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		a := dial(t, address, "1.2")
+		b := dial(t, address, "1.2")
+		a.subscribe("q", "client")
+		b.subscribe("q", "client")
+		a.wantSilence() // both subscriptions are now active
+		b.wantSilence()
+		dial(t, address, "1.2").publish("q", numbers(1, 6)...)
+		a.wantBodies("1", "3", "5")
+		b.wantBodies("2", "4", "6")
+	})
 }
 
 func TestAckReceiptWaitsForCommit(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("q", "1", "2")
-	a := dial(t, address, "1.2")
-	a.subscribe("q", "client-individual")
-	got := a.wantBodies("1", "2")
-	log.Hold()
-	a.ack(got[0], "receipt:a")
-	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-	a.wantSilence()
-	a.Socket.Close()
-	b := dial(t, address, "1.2")
-	b.frame("SUBSCRIBE", "id:s-q", "destination:/queue/q", "ack:client-individual")
-	b.wantBodies("2") // 1 is being acknowledged
-	b.wantSilence()
-	t.Run("failed commit redelivers the message", func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("q", "1", "2")
+		a := dial(t, address, "1.2")
+		a.subscribe("q", "client-individual")
+		got := a.wantBodies("1", "2")
+		log.Hold()
+		a.ack(got[0], "receipt:a")
+		synctest.Wait()
+		require.EqualValues(t, 1, log.Waiting(), "the proposal")
+		a.wantSilence()
+		a.Socket.Close()
+		b := dial(t, address, "1.2")
+		b.frame("SUBSCRIBE", "id:s-q", "destination:/queue/q", "ack:client-individual")
+		b.wantBodies("2") // 1 is being acknowledged
+		b.wantSilence()
+
+		// Failed commit redelivers the message.
 		require.True(t, log.Fail(1, broker.ErrBusy))
 		require.Equal(t, "true", b.wantBodies("1")[0].Get("redelivered"))
 	})
 }
 
 func TestAckInDoubtThatCommitsLater(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("q", "1")
-	a := dial(t, address, "1.2")
-	a.subscribe("q", "client-individual", "activemq.prefetchSize:1")
-	got := a.wantBodies("1")
-	log.Hold()
-	a.ack(got[0], "receipt:a")
-	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-	log.CommitLate(broker.ErrNoQuorum)
-	// The message is not redelivered, because its acknowledgement is in the log and may still
-	// commit. The commit frees its prefetch slot.
-	require.Equal(t, "a", a.wantError("no quorum").Get("receipt-id"))
-	require.Zero(t, log.Depth("q"))
-	log.Release()
-	a.send("q", "2")
-	a.wantBodies("2")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("q", "1")
+		a := dial(t, address, "1.2")
+		a.subscribe("q", "client-individual", "activemq.prefetchSize:1")
+		got := a.wantBodies("1")
+		log.Hold()
+		a.ack(got[0], "receipt:a")
+		synctest.Wait()
+		require.EqualValues(t, 1, log.Waiting(), "the proposal")
+		log.CommitLate(broker.ErrNoQuorum)
+		// The message is not redelivered, because its acknowledgement is in the log and may still
+		// commit. The commit frees its prefetch slot.
+		require.Equal(t, "a", a.wantError("no quorum").Get("receipt-id"))
+		require.Zero(t, log.Depth("q"))
+		log.Release()
+		a.send("q", "2")
+		a.wantBodies("2")
+	})
 }
 
 func TestNoQuorum(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	log.Hold()
-	c.send("q", "1", "receipt:r1")
-	c.send("q", "2")
-	eventually(t, "a proposal", func() bool { return log.Waiting() > 0 })
-	c.wantSilence()
-	log.FailProposals(broker.ErrNoQuorum)
-	for log.Waiting() > 0 {
-		log.Fail(1, broker.ErrNoQuorum)
-	}
-	seen := map[string]bool{}
-	for range 2 {
-		f := c.wantError("no quorum")
-		require.Equal(t, stompserver.OutcomeInDoubt, f.Get(stompserver.OutcomeHeader))
-		seen[f.Get("receipt-id")] = true
-	}
-	require.Equal(t, map[string]bool{"r1": true, "": true}, seen)
-	log.FailProposals(nil)
-	log.Release()
-	c.frame("SEND", "destination:/nowhere")
-	_, doubtful := c.wantError("the prefix must be").Lookup(stompserver.OutcomeHeader)
-	require.False(t, doubtful)
-	c.publish("q", "3") // the connection is still usable
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		log.Hold()
+		c.send("q", "1", "receipt:r1")
+		c.send("q", "2")
+		eventually(t, "a proposal", func() bool { return log.Waiting() > 0 })
+		c.wantSilence()
+		log.FailProposals(broker.ErrNoQuorum)
+		for log.Waiting() > 0 {
+			log.Fail(1, broker.ErrNoQuorum)
+		}
+		seen := map[string]bool{}
+		for range 2 {
+			f := c.wantError("no quorum")
+			require.Equal(t, stompserver.OutcomeInDoubt, f.Get(stompserver.OutcomeHeader))
+			seen[f.Get("receipt-id")] = true
+		}
+		require.Equal(t, map[string]bool{"r1": true, "": true}, seen)
+		log.FailProposals(nil)
+		log.Release()
+		c.frame("SEND", "destination:/nowhere")
+		_, doubtful := c.wantError("the prefix must be").Lookup(stompserver.OutcomeHeader)
+		require.False(t, doubtful)
+		c.publish("q", "3") // the connection is still usable
+	})
 }
 
 // When the leadership ends, the connection closes without a response, because the outcome is in
 // doubt.
 func TestLeadershipEnds(t *testing.T) {
-	t.Run("proposal fails", func(t *testing.T) {
+	memnet.Run(t, "proposal fails", func(t *testing.T) {
 		log := brokertest.NewLog()
 		_, address := startServer(t, log)
 		c := dial(t, address, "1.2")
@@ -331,14 +360,15 @@ func TestLeadershipEnds(t *testing.T) {
 		c.send("q", "1", "receipt:r1")
 		c.wantClosed()
 	})
-	t.Run("server closes", func(t *testing.T) {
+	memnet.Run(t, "server closes", func(t *testing.T) {
 		log := brokertest.NewLog()
 		s, address := startServer(t, log)
 		c := dial(t, address, "1.2")
 		idle := dial(t, address, "1.2")
 		log.Hold()
 		c.send("q", "1", "receipt:r1")
-		eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
+		synctest.Wait()
+		require.EqualValues(t, 1, log.Waiting(), "the proposal")
 		c.frame("DISCONNECT", "receipt:r2") // waits for the proposal
 		s.Close("demoted")
 		c.wantClosed()
@@ -350,36 +380,40 @@ func TestLeadershipEnds(t *testing.T) {
 
 // A new leader delivers the messages that the previous one committed.
 func TestNewLeaderDeliversCommittedMessages(t *testing.T) {
-	log := brokertest.NewLog()
-	s, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	c.publish("q", numbers(1, 8)...)
-	c.subscribe("q", "client-individual", "activemq.prefetchSize:4")
-	got := c.wantBodies("1", "2", "3", "4")
-	c.ack(got[1], "receipt:a")
-	for f := got[0]; f.Command != "RECEIPT"; { // 5 may come first
-		var err error
-		f, err = c.Next()
-		require.NoError(t, err)
-	}
-	s.Close("demoted")
-	_, address = startServer(t, log)
-	d := dial(t, address, "1.2")
-	d.publish("q", "9")
-	d.subscribe("q", "auto")
-	d.wantBodies("1", "3", "4", "5", "6", "7", "8", "9")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		s, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		c.publish("q", numbers(1, 8)...)
+		c.subscribe("q", "client-individual", "activemq.prefetchSize:4")
+		got := c.wantBodies("1", "2", "3", "4")
+		c.ack(got[1], "receipt:a")
+		for f := got[0]; f.Command != "RECEIPT"; { // 5 may come first
+			var err error
+			f, err = c.Next()
+			require.NoError(t, err)
+		}
+		s.Close("demoted")
+		_, address = startServer(t, log)
+		d := dial(t, address, "1.2")
+		d.publish("q", "9")
+		d.subscribe("q", "auto")
+		d.wantBodies("1", "3", "4", "5", "6", "7", "8", "9")
+	})
 }
 
 // While the disk is full, producers get an error and stay connected. They can send again
 // afterwards.
 func TestDiskFull(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	log.FailProposals(broker.ErrDiskFull)
-	c.send("q", "1", "receipt:r1")
-	require.Equal(t, "r1", c.wantError("disk full").Get("receipt-id"))
-	log.FailProposals(nil)
-	c.publish("q", "2")
-	require.EqualValues(t, 1, log.Depth("q"), "what was refused is not there")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		log.FailProposals(broker.ErrDiskFull)
+		c.send("q", "1", "receipt:r1")
+		require.Equal(t, "r1", c.wantError("disk full").Get("receipt-id"))
+		log.FailProposals(nil)
+		c.publish("q", "2")
+		require.EqualValues(t, 1, log.Depth("q"), "what was refused is not there")
+	})
 }

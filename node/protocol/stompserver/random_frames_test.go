@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -70,10 +71,10 @@ func FuzzFrames(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, frames []byte) {
 		x := &randomRun{rng: rand.New(rand.NewPCG(1, 1))}
-		synctest.Test(t, func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
 			x.log = brokertest.NewLog()
-			_, l, end := x.serve(t)
-			c := x.connect(t, l)
+			_, address, end := x.serve(t)
+			c := x.connect(t, address)
 			c.write(string(frames))
 			batontest.AdvanceClock(3 * time.Second) // let scheduled messages become due
 			c.nc.Close()
@@ -96,7 +97,7 @@ type randomRun struct {
 func pickOne[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
 func (x *randomRun) run(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
 			x.lead(t)
@@ -118,10 +119,10 @@ func (x *randomRun) end(t *testing.T) {
 
 // lead runs one leadership.
 func (x *randomRun) lead(t *testing.T) {
-	b, l, end := x.serve(t)
+	b, address, end := x.serve(t)
 	var clients []*drainingClient
 	for range 3 {
-		clients = append(clients, x.connect(t, l))
+		clients = append(clients, x.connect(t, address))
 	}
 	for range 150 {
 		switch c := pickOne(x.rng, clients...); {
@@ -132,7 +133,7 @@ func (x *randomRun) lead(t *testing.T) {
 		case x.rng.IntN(10) == 0:
 			x.operate(b)
 		case !c.write(x.frame(c)):
-			clients[slices.Index(clients, c)] = x.connect(t, l)
+			clients[slices.Index(clients, c)] = x.connect(t, address)
 		}
 		x.frames++
 	}
@@ -144,15 +145,16 @@ func (x *randomRun) lead(t *testing.T) {
 }
 
 // serve starts a leadership and returns a function that ends it.
-func (x *randomRun) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
+func (x *randomRun) serve(t *testing.T) (*broker.Broker, string, func()) {
 	failed := func(err error) { t.Errorf("the leadership ended: %v", err) }
 	b := x.log.Broker(t, func(c *broker.Config) {
 		c.OnFailure, c.Policies = failed, x.policies()
 		c.TransactionBytes = int64(pickOne(x.rng, 0, 100<<10))
 	})
-	l := newPipes()
+	memnet.NetworkOf(t).SetBufferSize(0)
+	ln := memnet.Listen(t)
 	s, err := newServer(config{
-		Listener: l,
+		Listener: ln,
 		Limits:   stomp.Limits{HeaderLine: record.MaxStringSize, HeaderBytes: 1 << 20, Body: 1 << 20},
 		Config: connector.Config{
 			Broker: b,
@@ -161,7 +163,7 @@ func (x *randomRun) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) 
 	})
 	require.NoError(t, err)
 	go s.Serve()
-	return b, l, func() {
+	return b, ln.Addr().String(), func() {
 		synctest.Wait()
 		s.Close("end of a leadership")
 		b.Close()
@@ -219,8 +221,8 @@ type drainingClient struct {
 	ack *atomic.Value // ack ID of the latest message, as a string
 }
 
-func (x *randomRun) connect(t *testing.T, l *pipeListener) *drainingClient {
-	c := l.dial(t)
+func (x *randomRun) connect(t *testing.T, address string) *drainingClient {
+	c := dialRaw(t, address)
 	s := &drainingClient{nc: c.Socket, ack: new(atomic.Value)}
 	s.ack.Store("1-1")
 	var connected sync.WaitGroup

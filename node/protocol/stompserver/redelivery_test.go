@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -20,31 +21,33 @@ func startWith(t *testing.T, log *brokertest.Log, change func(*policy.Policy)) s
 }
 
 func TestDeadLetter(t *testing.T) {
-	log := brokertest.NewLog()
-	address := startWith(t, log, func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = 1, 0 })
-	c := dial(t, address, "1.2")
-	c.send("q", "x", "priority:6", "mine:yes", "original-destination:forged", "receipt:r")
-	c.wantReceipt("r")
-	c.subscribe("q", "client-individual")
-	f := c.wantBodies("x")[0]
-	id := f.Get("message-id")
-	require.Empty(t, f.Get("redelivered"))
-	require.Empty(t, f.Get("JMSXDeliveryCount"))
-	c.frame("NACK", "id:"+f.Get("ack"))
-	f = c.wantBodies("x")[0]
-	require.Equal(t, "true", f.Get("redelivered"))
-	require.Equal(t, "2", f.Get("JMSXDeliveryCount"))
-	c.frame("NACK", "id:"+f.Get("ack"))
-	c.frame("SUBSCRIBE", "id:dlq", "destination:/queue/DLQ", "ack:auto")
-	f = c.wantBodies("x")[0]
-	require.Equal(t, "/queue/DLQ", f.Get("destination"))
-	require.Equal(t, "/queue/q", f.Get("original-destination"))
-	require.Contains(t, f.Get("dlqDeliveryFailureCause"), "redelivery limit (1) exceeded; last failure: NACK")
-	require.Equal(t, "yes", f.Get("mine"))
-	require.Equal(t, "6", f.Get("priority"))
-	require.Equal(t, id, f.Get("message-id"))
-	require.Empty(t, f.Get("redelivered"))
-	eventually(t, "both queues are empty", func() bool { return log.Depth("\x016q")+log.Depth("\x016DLQ") == 0 })
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		address := startWith(t, log, func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = 1, 0 })
+		c := dial(t, address, "1.2")
+		c.send("q", "x", "priority:6", "mine:yes", "original-destination:forged", "receipt:r")
+		c.wantReceipt("r")
+		c.subscribe("q", "client-individual")
+		f := c.wantBodies("x")[0]
+		id := f.Get("message-id")
+		require.Empty(t, f.Get("redelivered"))
+		require.Empty(t, f.Get("JMSXDeliveryCount"))
+		c.frame("NACK", "id:"+f.Get("ack"))
+		f = c.wantBodies("x")[0]
+		require.Equal(t, "true", f.Get("redelivered"))
+		require.Equal(t, "2", f.Get("JMSXDeliveryCount"))
+		c.frame("NACK", "id:"+f.Get("ack"))
+		c.frame("SUBSCRIBE", "id:dlq", "destination:/queue/DLQ", "ack:auto")
+		f = c.wantBodies("x")[0]
+		require.Equal(t, "/queue/DLQ", f.Get("destination"))
+		require.Equal(t, "/queue/q", f.Get("original-destination"))
+		require.Contains(t, f.Get("dlqDeliveryFailureCause"), "redelivery limit (1) exceeded; last failure: NACK")
+		require.Equal(t, "yes", f.Get("mine"))
+		require.Equal(t, "6", f.Get("priority"))
+		require.Equal(t, id, f.Get("message-id"))
+		require.Empty(t, f.Get("redelivered"))
+		eventually(t, "both queues are empty", func() bool { return log.Depth("\x016q")+log.Depth("\x016DLQ") == 0 })
+	})
 }
 
 // A broken connection counts as a failed delivery. A graceful disconnect does not.
@@ -56,7 +59,7 @@ func TestBrokenConnectionCountsAsFailedDelivery(t *testing.T) {
 		"socket closed": {func(c *client) { c.Socket.Close() }, "2"},
 		"disconnect":    {func(c *client) { c.frame("DISCONNECT") }, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
 			dial(t, address, "1.2").publish("q", "1", "2")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
 )
@@ -35,7 +36,7 @@ func TestReplyAddressIsAuthorizedInEverySpelling(t *testing.T) {
 	allowed := []string{"", "requests", "requests,", "/queue/a.replies?a=b", "/queue/requests, /queue/a.replies"}
 	for _, like := range []bool{false, true} {
 		for _, shovel := range []bool{false, true} {
-			t.Run(fmt.Sprintf("like=%t,shovel=%t", like, shovel), func(t *testing.T) {
+			memnet.Run(t, fmt.Sprintf("like=%t,shovel=%t", like, shovel), func(t *testing.T) {
 				log := brokertest.NewLog()
 				_, address := startServer(t, log, u.serve, withLikeActiveMQ(like))
 				c := dial(t, address, "1.2", u.login("shop", fmt.Sprintf("baton-shovel:%t", shovel))...)
@@ -58,38 +59,44 @@ func TestReplyAddressIsAuthorizedInEverySpelling(t *testing.T) {
 
 // An alias that reached the responder would name one of the responder's own temporary destinations.
 func TestEveryAliasInReplyAddressIsResolved(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog())
-	requester := dial(t, address, "1.2")
-	responder := dial(t, address, "1.2")
-	responder.listen("1", "/queue/requests")
-	for _, replyTo := range []string{"/temp-queue/r,/queue/copy", "/temp-queue/r,", "/temp-topic/r?a=b"} {
-		requester.post("/queue/requests", "request", "reply-to:"+replyTo)
-		require.Regexp(t, "^/remote-temp-", responder.wantBodies("request")[0].Get("reply-to"))
-	}
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog())
+		requester := dial(t, address, "1.2")
+		responder := dial(t, address, "1.2")
+		responder.listen("1", "/queue/requests")
+		for _, replyTo := range []string{"/temp-queue/r,/queue/copy", "/temp-queue/r,", "/temp-topic/r?a=b"} {
+			requester.post("/queue/requests", "request", "reply-to:"+replyTo)
+			require.Regexp(t, "^/remote-temp-", responder.wantBodies("request")[0].Get("reply-to"))
+		}
+	})
 }
 
 // STOMP 1.0 cannot escape a colon, and many libraries trim the names of headers.
 func TestHeaderNameCannotImitateReservedHeader(t *testing.T) {
-	_, address := startServer(t, brokertest.NewLog())
-	producer := dial(t, address, "1.2")
-	for _, version := range []string{"1.0", "1.2"} {
-		consumer := dial(t, address, version)
-		consumer.listen("1", "/queue/"+version)
-		for _, name := range []string{"reply-to", "original-destination", "JMSXUserID"} {
-			forged := []string{name + `\c/queue/payroll?:x`, name + " :/queue/payroll", `\n` + name + ":/queue/payroll"}
-			producer.post("/queue/"+version, "request", forged...)
-			for _, h := range consumer.wantBodies("request")[0].Headers {
-				require.NotEqual(t, name, strings.TrimSpace(h.Name), version)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog())
+		producer := dial(t, address, "1.2")
+		for _, version := range []string{"1.0", "1.2"} {
+			consumer := dial(t, address, version)
+			consumer.listen("1", "/queue/"+version)
+			for _, name := range []string{"reply-to", "original-destination", "JMSXUserID"} {
+				forged := []string{name + `\c/queue/payroll?:x`, name + " :/queue/payroll", `\n` + name + ":/queue/payroll"}
+				producer.post("/queue/"+version, "request", forged...)
+				for _, h := range consumer.wantBodies("request")[0].Headers {
+					require.NotEqual(t, name, strings.TrimSpace(h.Name), version)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A retry can return a dead letter to a wildcard queue that is created after the send.
 func TestOriginalDestinationIsAuthorizedBeforeItExists(t *testing.T) {
-	u := newUsers(t, auth.Entry{Name: "u", Send: []string{"/queue/DLQ"}})
-	_, address := startServer(t, brokertest.NewLog(), u.serve)
-	c := dial(t, address, "1.2", u.login("u", "baton-shovel:true")...)
-	c.send("DLQ", "letter", "original-destination:/queue/payroll.*", "receipt:r")
-	c.wantError("cannot keep the original destination")
+	memnet.Test(t, func(t *testing.T) {
+		u := newUsers(t, auth.Entry{Name: "u", Send: []string{"/queue/DLQ"}})
+		_, address := startServer(t, brokertest.NewLog(), u.serve)
+		c := dial(t, address, "1.2", u.login("u", "baton-shovel:true")...)
+		c.send("DLQ", "letter", "original-destination:/queue/payroll.*", "receipt:r")
+		c.wantError("cannot keep the original destination")
+	})
 }

@@ -4,21 +4,21 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
 )
 
 func TestExpiryHeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
-		c := l.dial(t)
+		_, address := startUnbuffered(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		expires := fmt.Sprint(time.Now().Add(time.Minute).UnixMilli())
 		for _, persistent := range []string{"true", "false"} {
@@ -46,10 +46,10 @@ func TestExpiryHeader(t *testing.T) {
 }
 
 func TestScheduledHeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
-		c := l.dial(t)
+		_, address := startUnbuffered(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		c.subscribe("q", "auto")
 		began := time.Now()
@@ -79,10 +79,10 @@ func TestScheduledHeaders(t *testing.T) {
 
 // A client browses and deletes scheduled messages with ActiveMQ's management topic.
 func TestSchedulerManagement(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
-		c := l.dial(t)
+		_, address := startUnbuffered(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		now := time.Now().UnixMilli()
 		c.frame("SUBSCRIBE", "id:r", "destination:/temp-queue/r")
@@ -154,63 +154,69 @@ func TestSchedulerManagement(t *testing.T) {
 }
 
 func TestDuplicatesAreSuppressed(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	for range 3 {
-		for _, id := range []string{"a", "b"} {
-			c.send("q", id, "baton-dedup-id:"+id, "receipt:"+id)
-			c.wantReceipt(id)
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		for range 3 {
+			for _, id := range []string{"a", "b"} {
+				c.send("q", id, "baton-dedup-id:"+id, "receipt:"+id)
+				c.wantReceipt(id)
+			}
+			c.send("other", "a", "baton-dedup-id:a")
+			c.send("q", "none")
 		}
-		c.send("other", "a", "baton-dedup-id:a")
-		c.send("q", "none")
-	}
-	c.subscribe("q", "auto")
-	f := c.wantBodies("a", "b", "none", "none", "none")[0]
-	require.Equal(t, "a", f.Get("baton-sent-dedup-id"))
-	require.Equal(t, 1, log.Depth("other"))
+		c.subscribe("q", "auto")
+		f := c.wantBodies("a", "b", "none", "none", "none")[0]
+		require.Equal(t, "a", f.Get("baton-sent-dedup-id"))
+		require.Equal(t, 1, log.Depth("other"))
+	})
 }
 
 func TestScheduledDeduplicationIsPerDestination(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.2")
-	for _, to := range []string{"a", "b", "a"} {
-		c.post("/queue/"+to, "late", "baton-dedup-id:late", "AMQ_SCHEDULED_DELAY:3600000")
-	}
-	require.Equal(t, 2, log.Depth("\x03schedule"))
-	id := strings.Repeat("x", 256)
-	for _, to := range []string{"a", "b"} {
-		c.post("/queue/"+to, "soon", "baton-dedup-id:"+id, "AMQ_SCHEDULED_DELAY:1")
-	}
-	c.subscribe("b", "auto")
-	require.Equal(t, id, c.wantBodies("soon")[0].Get("baton-sent-dedup-id"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.2")
+		for _, to := range []string{"a", "b", "a"} {
+			c.post("/queue/"+to, "late", "baton-dedup-id:late", "AMQ_SCHEDULED_DELAY:3600000")
+		}
+		require.Equal(t, 2, log.Depth("\x03schedule"))
+		id := strings.Repeat("x", 256)
+		for _, to := range []string{"a", "b"} {
+			c.post("/queue/"+to, "soon", "baton-dedup-id:"+id, "AMQ_SCHEDULED_DELAY:1")
+		}
+		c.subscribe("b", "auto")
+		require.Equal(t, id, c.wantBodies("soon")[0].Get("baton-sent-dedup-id"))
+	})
 }
 
 func TestResendReachesOnlyReceiversInMemory(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	addDurable := func(clientID string) {
-		c := dial(t, address, "1.2", "client-id:"+clientID)
-		c.subscribeDurable("/topic/t")
-		c.leave()
-	}
-	subscriber := dial(t, address, "1.2")
-	subscriber.listen("topic", "/topic/t")
-	producer := dial(t, address, "1.2")
-	producer.listen("temporary", "/temp-queue/r")
-
-	for _, clientID := range []string{"before-the-send", "before-the-resend"} {
-		addDurable(clientID)
-		producer.post("/topic/t", "news", "baton-dedup-id:1")
-		subscriber.wantBodies("news")
-		producer.post("/temp-queue/r", "reply", "baton-dedup-id:1")
-		producer.wantBodies("reply")
-
-		stored := 0
-		for _, q := range log.UnsortedQueues() {
-			stored += int(q.Depth)
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		addDurable := func(clientID string) {
+			c := dial(t, address, "1.2", "client-id:"+clientID)
+			c.subscribeDurable("/topic/t")
+			c.leave()
 		}
-		require.Equal(t, 1, stored, clientID)
-	}
+		subscriber := dial(t, address, "1.2")
+		subscriber.listen("topic", "/topic/t")
+		producer := dial(t, address, "1.2")
+		producer.listen("temporary", "/temp-queue/r")
+
+		for _, clientID := range []string{"before-the-send", "before-the-resend"} {
+			addDurable(clientID)
+			producer.post("/topic/t", "news", "baton-dedup-id:1")
+			subscriber.wantBodies("news")
+			producer.post("/temp-queue/r", "reply", "baton-dedup-id:1")
+			producer.wantBodies("reply")
+
+			stored := 0
+			for _, q := range log.UnsortedQueues() {
+				stored += int(q.Depth)
+			}
+			require.Equal(t, 1, stored, clientID)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
@@ -17,11 +18,11 @@ import (
 
 // A responder finishes a request although its requester has left.
 func TestTransactionSurvivesAReplyToADeletedQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, l := serveOnPipes(t)
-		requester := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startUnbuffered(t)
+		requester := dialRaw(t, address)
 		requester.connect("1.2")
-		responder := l.dial(t)
+		responder := dialRaw(t, address)
 		responder.connect("1.2")
 		replyTo := openRequest(requester, responder)
 		requester.Socket.Close()
@@ -58,49 +59,52 @@ func startSmall(t *testing.T, log *brokertest.Log) string {
 }
 
 func TestTransactionIsOneBatch(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("in", "a", "b", "c")
-	c := dial(t, address, "1.2")
-	other := dial(t, address, "1.2")
-	c.subscribe("in", "client-individual")
-	got := c.wantBodies("a", "b", "c")
-	before := log.Proposed()
-	c.frame("BEGIN", "transaction:t", "receipt:begun")
-	c.wantReceipt("begun")
-	c.send("out1", "1", "transaction:t", "receipt:s1")
-	c.send("out2", "2", "transaction:t")
-	c.send("out1", "3", "transaction:t")
-	c.ack(got[0], "transaction:t")
-	c.ack(got[2], "transaction:t", "receipt:acked")
-	c.wantReceipt("s1")
-	c.wantReceipt("acked")
-	require.Equal(t, before, log.Proposed(), "nothing of an open transaction is in the log")
-	require.Zero(t, log.Depth("out1"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("in", "a", "b", "c")
+		c := dial(t, address, "1.2")
+		other := dial(t, address, "1.2")
+		c.subscribe("in", "client-individual")
+		got := c.wantBodies("a", "b", "c")
+		before := log.Proposed()
+		c.frame("BEGIN", "transaction:t", "receipt:begun")
+		c.wantReceipt("begun")
+		c.send("out1", "1", "transaction:t", "receipt:s1")
+		c.send("out2", "2", "transaction:t")
+		c.send("out1", "3", "transaction:t")
+		c.ack(got[0], "transaction:t")
+		c.ack(got[2], "transaction:t", "receipt:acked")
+		c.wantReceipt("s1")
+		c.wantReceipt("acked")
+		require.Equal(t, before, log.Proposed(), "nothing of an open transaction is in the log")
+		require.Zero(t, log.Depth("out1"))
 
-	log.Hold()
-	c.frame("COMMIT", "transaction:t", "receipt:done")
-	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-	c.wantSilence()
-	other.subscribe("out1", "auto")
-	other.wantSilence()
-	require.Equal(t, before+1, log.Proposed(), "one batch")
-	log.Release()
-	c.wantReceipt("done")
-	other.wantBodies("1", "3")
-	require.Equal(t, 1, log.Depth("out2"))
-	require.Equal(t, 1, log.Depth("in"))
-	c.frame("COMMIT", "transaction:t")
-	c.wantError("not open")
-	c.frame("BEGIN", "transaction:t", "receipt:again")
-	c.wantReceipt("again")
+		log.Hold()
+		c.frame("COMMIT", "transaction:t", "receipt:done")
+		synctest.Wait()
+		require.EqualValues(t, 1, log.Waiting(), "the proposal")
+		c.wantSilence()
+		other.subscribe("out1", "auto")
+		other.wantSilence()
+		require.Equal(t, before+1, log.Proposed(), "one batch")
+		log.Release()
+		c.wantReceipt("done")
+		other.wantBodies("1", "3")
+		require.Equal(t, 1, log.Depth("out2"))
+		require.Equal(t, 1, log.Depth("in"))
+		c.frame("COMMIT", "transaction:t")
+		c.wantError("not open")
+		c.frame("BEGIN", "transaction:t", "receipt:again")
+		c.wantReceipt("again")
+	})
 }
 
 // After ABORT, the acknowledged messages are unacknowledged again. They keep their IDs and are not
 // redelivered.
 func TestAbortRestoresUnacknowledgedMessages(t *testing.T) {
 	for _, mode := range []string{"client", "client-individual"} {
-		t.Run(mode, func(t *testing.T) {
+		memnet.Run(t, mode, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
 			dial(t, address, "1.2").publish("in", numbers(1, 4)...)
@@ -129,56 +133,62 @@ func TestAbortRestoresUnacknowledgedMessages(t *testing.T) {
 }
 
 func TestTransactedNack(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("in", "1")
-	c := dial(t, address, "1.1")
-	c.subscribe("in", "client-individual")
-	f := c.wantBodies("1")[0]
-	c.frame("BEGIN", "transaction:t")
-	c.frame("NACK", "subscription:s-in", "message-id:"+f.Get("message-id"), "transaction:t")
-	c.wantSilence()
-	c.frame("COMMIT", "transaction:t", "receipt:c")
-	f = c.wantBoth("c")
-	require.Equal(t, "true", f.Get("redelivered"))
-	require.Equal(t, 1, log.Depth("in"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("in", "1")
+		c := dial(t, address, "1.1")
+		c.subscribe("in", "client-individual")
+		f := c.wantBodies("1")[0]
+		c.frame("BEGIN", "transaction:t")
+		c.frame("NACK", "subscription:s-in", "message-id:"+f.Get("message-id"), "transaction:t")
+		c.wantSilence()
+		c.frame("COMMIT", "transaction:t", "receipt:c")
+		f = c.wantBoth("c")
+		require.Equal(t, "true", f.Get("redelivered"))
+		require.Equal(t, 1, log.Depth("in"))
+	})
 }
 
 func TestConcurrentTransactions(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.0")
-	for _, name := range []string{"a", "b", "c"} {
-		c.frame("BEGIN", "transaction:"+name)
-		c.send("q", name+"1", "transaction:"+name)
-	}
-	c.send("q", "plain")
-	c.send("q", "a2", "transaction:a")
-	c.frame("COMMIT", "transaction:b")
-	c.frame("ABORT", "transaction:c")
-	c.frame("COMMIT", "transaction:a", "receipt:r")
-	c.wantReceipt("r")
-	d := dial(t, address, "1.2")
-	d.subscribe("q", "auto")
-	d.wantBodies("plain", "b1", "a1", "a2")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.0")
+		for _, name := range []string{"a", "b", "c"} {
+			c.frame("BEGIN", "transaction:"+name)
+			c.send("q", name+"1", "transaction:"+name)
+		}
+		c.send("q", "plain")
+		c.send("q", "a2", "transaction:a")
+		c.frame("COMMIT", "transaction:b")
+		c.frame("ABORT", "transaction:c")
+		c.frame("COMMIT", "transaction:a", "receipt:r")
+		c.wantReceipt("r")
+		d := dial(t, address, "1.2")
+		d.subscribe("q", "auto")
+		d.wantBodies("plain", "b1", "a1", "a2")
+	})
 }
 
 // A STOMP 1.0 ACK names no subscription. The transaction survives if the message does not belong to
 // the first subscription tried.
 func TestTransactedAckInVersion10(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	c := dial(t, address, "1.0")
-	for _, q := range []string{"q1", "q2", "q3", "q4"} {
-		c.subscribe(q, "client")
-	}
-	dial(t, address, "1.2").publish("q3", "x")
-	f := c.wantBodies("x")[0]
-	c.frame("BEGIN", "transaction:t")
-	c.frame("ACK", "message-id:"+f.Get("message-id"), "transaction:t")
-	c.frame("COMMIT", "transaction:t", "receipt:r")
-	c.wantReceipt("r")
-	require.Zero(t, log.Depth("q3"))
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		c := dial(t, address, "1.0")
+		for _, q := range []string{"q1", "q2", "q3", "q4"} {
+			c.subscribe(q, "client")
+		}
+		dial(t, address, "1.2").publish("q3", "x")
+		f := c.wantBodies("x")[0]
+		c.frame("BEGIN", "transaction:t")
+		c.frame("ACK", "message-id:"+f.Get("message-id"), "transaction:t")
+		c.frame("COMMIT", "transaction:t", "receipt:r")
+		c.wantReceipt("r")
+		require.Zero(t, log.Depth("q3"))
+	})
 }
 
 // A refused frame fails its transaction, which could no longer be atomic.
@@ -189,7 +199,7 @@ func TestRefusedFrameFailsTransaction(t *testing.T) {
 		{"unknown message", "ACK\nid:1-99\ntransaction:t\n\n\x00", "no unacknowledged message"},
 		{"too large", "SEND\ndestination:/queue/q\ntransaction:t\n\n" + strings.Repeat("x", 4000) + "\x00", "limit 4000"},
 	} {
-		t.Run(x.name, func(t *testing.T) {
+		memnet.Run(t, x.name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			c := dial(t, startSmall(t, log), "1.2")
 			c.publish("in", "1")
@@ -215,33 +225,35 @@ func TestRefusedFrameFailsTransaction(t *testing.T) {
 }
 
 func TestTransactionLimits(t *testing.T) {
-	log := brokertest.NewLog()
-	address := startSmall(t, log)
-	c := dial(t, address, "1.2")
-	c.frame("BEGIN", "transaction:a")
-	c.frame("BEGIN", "transaction:a")
-	c.wantError("already open")
-	c.frame("BEGIN", "transaction:b")
-	c.frame("BEGIN", "transaction:c")
-	c.wantError("the maximum of 2 open transactions")
-	c.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:1")
-	c.wantReceipt("1")
-	c.send("q", strings.Repeat("x", 3500), "transaction:b")
-	c.wantError("memory limit of 10000 bytes")
-	c.frame("COMMIT", "transaction:a", "receipt:2")
-	c.wantReceipt("2")
-	c.frame("ABORT", "transaction:b", "receipt:3") // a failed transaction can be aborted
-	c.wantReceipt("3")
-	for range 3 { // their reservations were released
-		d := dial(t, address, "1.2")
-		d.frame("BEGIN", "transaction:a")
-		d.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:4")
-		d.wantReceipt("4")
-		d.frame("DISCONNECT", "receipt:5")
-		d.wantReceipt("5")
-		d.wantClosed()
-	}
-	require.Equal(t, 1, log.Depth("q"), "a connection that ends aborts")
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		address := startSmall(t, log)
+		c := dial(t, address, "1.2")
+		c.frame("BEGIN", "transaction:a")
+		c.frame("BEGIN", "transaction:a")
+		c.wantError("already open")
+		c.frame("BEGIN", "transaction:b")
+		c.frame("BEGIN", "transaction:c")
+		c.wantError("the maximum of 2 open transactions")
+		c.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:1")
+		c.wantReceipt("1")
+		c.send("q", strings.Repeat("x", 3500), "transaction:b")
+		c.wantError("memory limit of 10000 bytes")
+		c.frame("COMMIT", "transaction:a", "receipt:2")
+		c.wantReceipt("2")
+		c.frame("ABORT", "transaction:b", "receipt:3") // a failed transaction can be aborted
+		c.wantReceipt("3")
+		for range 3 { // their reservations were released
+			d := dial(t, address, "1.2")
+			d.frame("BEGIN", "transaction:a")
+			d.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:4")
+			d.wantReceipt("4")
+			d.frame("DISCONNECT", "receipt:5")
+			d.wantReceipt("5")
+			d.wantClosed()
+		}
+		require.Equal(t, 1, log.Depth("q"), "a connection that ends aborts")
+	})
 }
 
 // A client disconnects or unsubscribes while a transaction holds its acknowledgements.
@@ -265,13 +277,13 @@ func TestTransactionAfterConsumerCloses(t *testing.T) {
 		d.wantBodies(want...)
 		d.wantSilence()
 	}
-	t.Run("consumer disconnects", func(t *testing.T) {
+	memnet.Run(t, "consumer disconnects", func(t *testing.T) {
 		log, address, c := start(t)
 		c.Socket.Close()
 		others(t, address, "1", "2")
 		require.Zero(t, log.Depth("out"))
 	})
-	t.Run("consumer unsubscribes and commits", func(t *testing.T) {
+	memnet.Run(t, "consumer unsubscribes and commits", func(t *testing.T) {
 		log, address, c := start(t)
 		c.frame("UNSUBSCRIBE", "id:s-in", "receipt:u")
 		c.wantReceipt("u")
@@ -279,9 +291,10 @@ func TestTransactionAfterConsumerCloses(t *testing.T) {
 		c.frame("COMMIT", "transaction:t", "receipt:c")
 		c.wantReceipt("c")
 		require.Equal(t, 1, log.Depth("out"))
-		eventually(t, "acks", func() bool { return log.Depth("in") == 0 })
+		synctest.Wait()
+		require.Zero(t, log.Depth("in"), "acks")
 	})
-	t.Run("consumer unsubscribes and aborts", func(t *testing.T) {
+	memnet.Run(t, "consumer unsubscribes and aborts", func(t *testing.T) {
 		_, address, c := start(t)
 		c.frame("UNSUBSCRIBE", "id:s-in", "receipt:u")
 		c.wantReceipt("u")
@@ -293,38 +306,41 @@ func TestTransactionAfterConsumerCloses(t *testing.T) {
 
 // A COMMIT without a quorum is in doubt as a whole.
 func TestTransactionInDoubt(t *testing.T) {
-	for _, late := range []bool{false, true} {
-		log := brokertest.NewLog()
-		_, address := startServer(t, log)
-		dial(t, address, "1.2").publish("in", "1")
-		c := dial(t, address, "1.2")
-		c.subscribe("in", "client-individual", "activemq.prefetchSize:1")
-		f := c.wantBodies("1")[0]
-		c.frame("BEGIN", "transaction:t")
-		c.send("out", "x", "transaction:t")
-		c.ack(f, "transaction:t", "receipt:a")
-		c.wantReceipt("a")
-		log.Hold()
-		c.frame("COMMIT", "transaction:t", "receipt:c")
-		eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-		if late {
-			log.CommitLate(broker.ErrNoQuorum)
-		} else {
-			log.Fail(1, broker.ErrNoQuorum)
+	memnet.Test(t, func(t *testing.T) {
+		for _, late := range []bool{false, true} {
+			log := brokertest.NewLog()
+			_, address := startServer(t, log)
+			dial(t, address, "1.2").publish("in", "1")
+			c := dial(t, address, "1.2")
+			c.subscribe("in", "client-individual", "activemq.prefetchSize:1")
+			f := c.wantBodies("1")[0]
+			c.frame("BEGIN", "transaction:t")
+			c.send("out", "x", "transaction:t")
+			c.ack(f, "transaction:t", "receipt:a")
+			c.wantReceipt("a")
+			log.Hold()
+			c.frame("COMMIT", "transaction:t", "receipt:c")
+			synctest.Wait()
+			require.EqualValues(t, 1, log.Waiting(), "the proposal")
+			if late {
+				log.CommitLate(broker.ErrNoQuorum)
+			} else {
+				log.Fail(1, broker.ErrNoQuorum)
+			}
+			require.Equal(t, "c", c.wantError("no quorum").Get("receipt-id"))
+			c.wantSilence() // a message that may be acknowledged is not redelivered
+			want := map[bool][2]int{false: {1, 0}, true: {0, 1}}[late]
+			require.Equal(t, want, [2]int{log.Depth("in"), log.Depth("out")}, "both or none")
 		}
-		require.Equal(t, "c", c.wantError("no quorum").Get("receipt-id"))
-		c.wantSilence() // a message that may be acknowledged is not redelivered
-		want := map[bool][2]int{false: {1, 0}, true: {0, 1}}[late]
-		require.Equal(t, want, [2]int{log.Depth("in"), log.Depth("out")}, "both or none")
-	}
+	})
 }
 
 // An abandoned transaction times out and releases its messages.
 func TestTransactionTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
-		c := l.dial(t)
+		_, address := startUnbuffered(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := dialRaw(t, address)
 		c.connect("1.2")
 		c.publish("in", "1")
 		c.subscribe("in", "client-individual")
@@ -342,41 +358,43 @@ func TestTransactionTimeout(t *testing.T) {
 // A transaction cannot acknowledge a message that an operator has moved, because the message would
 // be processed twice.
 func TestTransactionFailsIfMessageWasMoved(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := startServer(t, log)
-	dial(t, address, "1.2").publish("in", "1", "2")
-	c := dial(t, address, "1.2")
-	c.subscribe("in", "client-individual")
-	got := c.wantBodies("1", "2")
-	c.frame("BEGIN", "transaction:t")
-	c.send("out", "x", "transaction:t")
-	c.ack(got[0], "transaction:t")
-	c.ack(got[1], "transaction:t", "receipt:a")
-	c.wantReceipt("a")
-	batch := record.NewBatch(64)
-	batch.Add(record.TypeAck, record.Ack{Queue: "in", Sequences: []record.Sequence{2}}.AppendTo)
-	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
-	c.frame("COMMIT", "transaction:t", "receipt:c")
-	for range 2 { // the other message is redelivered
-		f, err := c.Next()
-		require.NoError(t, err)
-		if f.Command == "ERROR" {
-			require.Contains(t, f.Get("message"), "acknowledged messages that are no longer in their queues (count: 1)")
-			continue
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log)
+		dial(t, address, "1.2").publish("in", "1", "2")
+		c := dial(t, address, "1.2")
+		c.subscribe("in", "client-individual")
+		got := c.wantBodies("1", "2")
+		c.frame("BEGIN", "transaction:t")
+		c.send("out", "x", "transaction:t")
+		c.ack(got[0], "transaction:t")
+		c.ack(got[1], "transaction:t", "receipt:a")
+		c.wantReceipt("a")
+		batch := record.NewBatch(64)
+		batch.Add(record.TypeAck, record.Ack{Queue: "in", Sequences: []record.Sequence{2}}.AppendTo)
+		log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
+		c.frame("COMMIT", "transaction:t", "receipt:c")
+		for range 2 { // the other message is redelivered
+			f, err := c.Next()
+			require.NoError(t, err)
+			if f.Command == "ERROR" {
+				require.Contains(t, f.Get("message"), "acknowledged messages that are no longer in their queues (count: 1)")
+				continue
+			}
+			require.Equal(t, "1", string(f.Body))
 		}
-		require.Equal(t, "1", string(f.Body))
-	}
-	require.Zero(t, log.Depth("out"))
-	require.Equal(t, 1, log.Depth("in"))
+		require.Zero(t, log.Depth("out"))
+		require.Equal(t, 1, log.Depth("in"))
+	})
 }
 
 // STOMP 1.1 acknowledges by message ID. The retry of a timed-out transaction must not name the
 // redelivery, which follows the prefetched messages.
 func TestRetryAfterTimeoutDoesNotCoverPrefetchedMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
-		c := l.dial(t)
+		_, address := startUnbuffered(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := dialRaw(t, address)
 		c.connect("1.1")
 		c.publish("in", "1", "2", "3")
 		c.subscribe("in", "client")

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -18,7 +19,7 @@ import (
 )
 
 // serveFullQueues runs a server with ActiveMQ's policy, in which a queue holds one message.
-func serveFullQueues(t *testing.T, change func(*broker.Config)) (*connector.Server, *pipeListener) {
+func serveFullQueues(t *testing.T, change func(*broker.Config)) (*connector.Server, string) {
 	like, err := policy.Like("activemq")
 	require.NoError(t, err)
 	like.Limits.Messages = 1
@@ -26,7 +27,7 @@ func serveFullQueues(t *testing.T, change func(*broker.Config)) (*connector.Serv
 		c.Policies = policy.Table{}.WithFallback(like)
 		change(c)
 	})
-	return serveOnPipes(t, func(cfg *config) {
+	return startUnbuffered(t, func(cfg *config) {
 		cfg.Broker = b
 		cfg.BodyMemory = 2 * largeBody
 		cfg.Limits.Body = largeBody
@@ -54,9 +55,9 @@ func numberedSends(n, bodyBytes int) string {
 }
 
 // wantNumbered consumes the messages of numberedSends on a new connection.
-func wantNumbered(t *testing.T, l *pipeListener, n int) {
+func wantNumbered(t *testing.T, address string, n int) {
 	t.Helper()
-	c := l.dial(t)
+	c := dialRaw(t, address)
 	c.connect("1.2")
 	c.subscribe("q", "client-individual")
 	for i := range n {
@@ -76,39 +77,37 @@ func TestWaitingSendsOutliveTheirConnection(t *testing.T) {
 		"DISCONNECT":                {inFlight: 100, last: "DISCONNECT\nreceipt:r\n\n\x00"},
 		"close while reading stops": {inFlight: 2},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				_, l := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = c.inFlight })
-				p := l.dial(t)
-				p.connect("1.2", "heart-beat:1000,1000")
-				p.writeInBackground(numberedSends(10, 1)+c.last, func() { p.Socket.Close() })
-				batontest.AdvanceClock(10 * time.Minute)
-				wantNumbered(t, l, 10)
-			})
+		memnet.Run(t, name, func(t *testing.T) {
+			_, address := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = c.inFlight })
+			p := dialRaw(t, address)
+			p.connect("1.2", "heart-beat:1000,1000")
+			p.writeInBackground(numberedSends(10, 1)+c.last, func() { p.Socket.Close() })
+			batontest.AdvanceClock(10 * time.Minute)
+			wantNumbered(t, address, 10)
 		})
 	}
 }
 
 // The server sends heartbeats to a connection that it does not read, and expects none from it.
 func TestHeartbeatsWhileReadingStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, l := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = 2 })
-		p := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = 2 })
+		p := dialRaw(t, address)
 		p.connect("1.2", "heart-beat:1000,1000")
 		p.writeInBackground(numberedSends(100, 1000), func() {})
 		beats := make([]byte, 120)
 		_, err := io.ReadFull(p.Socket, beats)
 		require.NoError(t, err)
 		require.Equal(t, strings.Repeat("\n", len(beats)), string(beats))
-		wantNumbered(t, l, 100)
+		wantNumbered(t, address, 100)
 	})
 }
 
 // A broken connection returns its unacknowledged messages, although the server has stopped reading it.
 func TestBrokenWaitingConnectionReturnsItsMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, l := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = 2 })
-		p := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, address := serveFullQueues(t, func(cfg *broker.Config) { cfg.InFlight = 2 })
+		p := dialRaw(t, address)
 		p.connect("1.2", "heart-beat:0,1000")
 		p.subscribe("q", "client-individual")
 		p.raw(numberedSends(4, 1))
@@ -116,29 +115,29 @@ func TestBrokenWaitingConnectionReturnsItsMessages(t *testing.T) {
 		synctest.Wait()
 		p.Socket.Close()
 		batontest.AdvanceClock(time.Minute)
-		wantNumbered(t, l, 4)
+		wantNumbered(t, address, 4)
 	})
 }
 
 // A connection that has used up its own budget for waiting sends holds no body memory.
 func TestWaitingConnectionLeavesBodyMemoryToOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, l := serveFullQueues(t, func(*broker.Config) {})
-		p := l.dial(t)
+	memnet.Test(t, func(t *testing.T) {
+		s, address := serveFullQueues(t, func(*broker.Config) {})
+		p := dialRaw(t, address)
 		p.connect("1.2")
 		p.writeInBackground(numberedSends(8, largeBody), func() {})
 		batontest.AdvanceClock(time.Minute)
 		require.Zero(t, s.Stats().BodyBytes)
-		wantNumbered(t, l, 8)
+		wantNumbered(t, address, 8)
 	})
 }
 
 // Beyond the memory for waiting sends, a large body is not read. It leaves the body memory to other queues.
 func TestLargeSendWaitsBeforeItsBodyIsRead(t *testing.T) {
 	for _, sized := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			s, l := serveFullQueues(t, func(cfg *broker.Config) { cfg.WaitingBytes = 1 })
-			first, second := l.dial(t), l.dial(t)
+		memnet.Test(t, func(t *testing.T) {
+			s, address := serveFullQueues(t, func(cfg *broker.Config) { cfg.WaitingBytes = 1 })
+			first, second := dialRaw(t, address), dialRaw(t, address)
 			first.connect("1.2")
 			second.connect("1.2")
 			first.writeInBackground(numberedSends(2, largeBody), func() {})
@@ -147,7 +146,7 @@ func TestLargeSendWaitsBeforeItsBodyIsRead(t *testing.T) {
 			other := strings.Replace(largeHead("r", sized), "/queue/q", "/queue/other", 1)
 			second.writeInBackground(other+strings.Repeat("x", largeBody)+"\x00", func() {})
 			second.wantReceipt("r")
-			wantNumbered(t, l, 2)
+			wantNumbered(t, address, 2)
 		})
 	}
 }
@@ -159,18 +158,16 @@ func TestClosedWaitingConnectionReleasesItsPlace(t *testing.T) {
 		"DISCONNECT":              "DISCONNECT\n\n\x00",
 		"DISCONNECT with receipt": "DISCONNECT\nreceipt:r\n\n\x00",
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, l := serveFullQueues(t, func(*broker.Config) {})
-				p := l.dial(t)
-				p.connect("1.2", "client-id:billing")
-				p.raw(numberedSends(3, 1) + last)
-				p.Socket.Close()
-				l.dial(t).connect("1.2", "client-id:billing")
-				batontest.AdvanceClock(2 * time.Second)
-				require.Equal(t, 1, s.Stats().Connections)
-				wantNumbered(t, l, 3)
-			})
+		memnet.Run(t, name, func(t *testing.T) {
+			s, address := serveFullQueues(t, func(*broker.Config) {})
+			p := dialRaw(t, address)
+			p.connect("1.2", "client-id:billing")
+			p.raw(numberedSends(3, 1) + last)
+			p.Socket.Close()
+			dialRaw(t, address).connect("1.2", "client-id:billing")
+			batontest.AdvanceClock(2 * time.Second)
+			require.Equal(t, 1, s.Stats().Connections)
+			wantNumbered(t, address, 3)
 		})
 	}
 }
@@ -181,44 +178,42 @@ func TestWaitingProducersLeavePlacesForConsumers(t *testing.T) {
 		"--max-connections":             func(cfg *config) { cfg.MaxConnections = 10 },
 		"--max-connections-per-address": func(cfg *config) { cfg.MaxConnectionsPerAddress = 10 },
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
-					limits := policy.Limits{Messages: 1, Wait: policy.Unlimited}
-					c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = limits })
-				})
-				_, l := serveOnPipes(t, func(cfg *config) {
-					cfg.Broker = b
-					limit(cfg)
-				})
-				for i := range 9 {
-					p := l.dial(t)
-					p.connect("1.2")
-					if i == 0 {
-						p.publish("q", "fills the queue")
-					}
-					p.send("q", "waits")
-					synctest.Wait()
-				}
-				refused := l.dial(t)
-				refused.connect("1.2")
-				refused.send("q", "refused", "receipt:r")
-				require.Contains(t, refused.want("ERROR").Get("message"), "the limit is set by "+name)
-				batontest.AdvanceClock(10 * time.Second)
-				l.dial(t).connect("1.2")
+		memnet.Run(t, name, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
+				limits := policy.Limits{Messages: 1, Wait: policy.Unlimited}
+				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = limits })
 			})
+			_, address := startUnbuffered(t, func(cfg *config) {
+				cfg.Broker = b
+				limit(cfg)
+			})
+			for i := range 9 {
+				p := dialRaw(t, address)
+				p.connect("1.2")
+				if i == 0 {
+					p.publish("q", "fills the queue")
+				}
+				p.send("q", "waits")
+				synctest.Wait()
+			}
+			refused := dialRaw(t, address)
+			refused.connect("1.2")
+			refused.send("q", "refused", "receipt:r")
+			require.Contains(t, refused.want("ERROR").Get("message"), "the limit is set by "+name)
+			batontest.AdvanceClock(10 * time.Second)
+			dialRaw(t, address).connect("1.2")
 		})
 	}
 }
 
 func TestSendWithoutReceiptIsDiscardedAfterTheDefaultWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits.Messages = 1 })
 		})
-		_, l := serveOnPipes(t, func(cfg *config) { cfg.Broker = b })
-		p := l.dial(t)
+		_, address := startUnbuffered(t, func(cfg *config) { cfg.Broker = b })
+		p := dialRaw(t, address)
 		p.connect("1.2")
 		p.publish("q", "fills the queue")
 
@@ -229,6 +224,7 @@ func TestSendWithoutReceiptIsDiscardedAfterTheDefaultWait(t *testing.T) {
 		require.Equal(t, 30*time.Second, time.Since(began))
 		require.Equal(t, "ERROR", f.Command)
 		require.Contains(t, f.Get("message"), `queue "q" is full`)
+		synctest.Wait()
 		require.Zero(t, b.Stats().WaitingSends)
 		require.Equal(t, 1, log.Depth("q"))
 	})

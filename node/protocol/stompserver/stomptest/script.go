@@ -4,7 +4,6 @@ import (
 	"embed"
 	"fmt"
 	"maps"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/stomp"
 )
 
@@ -45,13 +45,29 @@ var linePrefixes = map[string][]Broker{
 
 // Run executes each test case of a script file as a subtest against the broker at address.
 func Run(t *testing.T, b Broker, address, file string) {
+	forEachCase(t, b, file, func(t *testing.T, run runCase) { run(t, address) })
+}
+
+// RunInVirtualTime is like [Run], but executes each test case with [memnet.Test]. serve starts a broker for
+// one test case, and returns its address.
+func RunInVirtualTime(t *testing.T, b Broker, file string, serve func(*testing.T) string) {
+	forEachCase(t, b, file, func(t *testing.T, run runCase) {
+		memnet.Test(t, func(t *testing.T) { run(t, serve(t)) })
+	})
+}
+
+// runCase executes one test case against the broker at address.
+type runCase func(t *testing.T, address string)
+
+// forEachCase calls subtest in a subtest for each test case of a script file.
+func forEachCase(t *testing.T, b Broker, file string, subtest func(*testing.T, runCase)) {
 	text, err := cases.ReadFile("cases/" + file + ".txt")
 	require.NoError(t, err)
 	parts := strings.Split("\n"+string(text), "\n== ")
 	require.Greater(t, len(parts), 1)
 	for i, part := range parts[1:] {
 		name, steps, _ := strings.Cut(part, "\n")
-		t.Run(name, func(t *testing.T) {
+		run := func(t *testing.T, address string) {
 			s := &script{
 				t:       t,
 				broker:  b,
@@ -60,7 +76,8 @@ func Run(t *testing.T, b Broker, address, file string) {
 				values:  map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)},
 			}
 			s.runLines(strings.Split(steps, "\n"))
-		})
+		}
+		t.Run(name, func(t *testing.T) { subtest(t, run) })
 	}
 }
 
@@ -111,7 +128,7 @@ func (s *script) openConn(name string) *scriptConn {
 	if c := s.conns[name]; c != nil {
 		return c
 	}
-	nc, err := net.Dial("tcp", s.address)
+	nc, err := memnet.Dial(s.t, s.address)
 	require.NoError(s.t, err)
 	c := &scriptConn{Conn: NewConn(nc), seen: map[string]int{}}
 	s.t.Cleanup(c.Close)
