@@ -3,7 +3,6 @@ package nodetest_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -25,46 +25,48 @@ func contains(s, part string) bool { return strings.Contains(s, part) }
 
 func TestSendFailsWithoutQuorum(t *testing.T) {
 	skipUnlessLong(t)
-	const quorumTimeout = 500 * time.Millisecond
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.QuorumTimeout = quorumTimeout }})
-	leader := c.Healthy()
-	epoch := c.Status(leader).Epoch
-	orders := c.Traffic("orders")
-	orders.SendDespiteTimeouts(20)
-	gone := c.Followers(leader)
+	memnet.Test(t, func(t *testing.T) {
+		const quorumTimeout = 500 * time.Millisecond
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.QuorumTimeout = quorumTimeout }})
+		leader := c.Healthy()
+		epoch := c.Status(leader).Epoch
+		orders := c.Traffic("orders")
+		orders.SendDespiteTimeouts(20)
+		gone := c.Followers(leader)
 
-	c.Stop(gone...)
-	var s adminapi.Status
-	c.Until("the leader says that it lacks a quorum", func() string {
-		s = c.Status(leader)
-		if s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.InSync != 1 {
-			return s.State
-		}
-		return ""
+		c.Stop(gone...)
+		var s adminapi.Status
+		c.Until("the leader says that it lacks a quorum", func() string {
+			s = c.Status(leader)
+			if s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.InSync != 1 {
+				return s.State
+			}
+			return ""
+		})
+		require.Equal(t, gone, s.Quorum.Missing)
+		require.Equal(t, "too few followers are in sync; sends are blocked", s.Reason)
+		c.AwaitEvent(leader, adminapi.KindNoQuorum, nil)
+
+		cl := c.Client(nil)
+		defer cl.Close()
+		ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
+		defer cancel()
+		began := time.Now()
+		_, err := cl.Send(ctx, "/queue/other", "text/plain", []byte("x"), nil)
+		require.ErrorIs(t, err, client.ErrRefused)
+		require.ErrorIs(t, err, client.ErrInDoubt, "it is in the log of the leader")
+		require.ErrorContains(t, err, "quorum")
+		require.GreaterOrEqual(t, time.Since(began), quorumTimeout)
+
+		c.StartNodes(gone[0])
+		require.Equal(t, leader, c.Healthy(), "one follower is enough, and nobody else has to lead")
+		require.Equal(t, epoch, c.Status(leader).Epoch)
+		c.AwaitEvent(leader, adminapi.KindQuorumBack, nil)
+		orders.SendDespiteTimeouts(20)
+		c.StartNodes(gone[1])
+		c.Converged()
+		orders.ExactlyOnce()
 	})
-	require.Equal(t, gone, s.Quorum.Missing)
-	require.Equal(t, "too few followers are in sync; sends are blocked", s.Reason)
-	c.AwaitEvent(leader, adminapi.KindNoQuorum, nil)
-
-	cl := c.Client(nil)
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
-	defer cancel()
-	began := time.Now()
-	_, err := cl.Send(ctx, "/queue/other", "text/plain", []byte("x"), nil)
-	require.ErrorIs(t, err, client.ErrRefused)
-	require.ErrorIs(t, err, client.ErrInDoubt, "it is in the log of the leader")
-	require.ErrorContains(t, err, "quorum")
-	require.GreaterOrEqual(t, time.Since(began), quorumTimeout)
-
-	c.StartNodes(gone[0])
-	require.Equal(t, leader, c.Healthy(), "one follower is enough, and nobody else has to lead")
-	require.Equal(t, epoch, c.Status(leader).Epoch)
-	c.AwaitEvent(leader, adminapi.KindQuorumBack, nil)
-	orders.SendDespiteTimeouts(20)
-	c.StartNodes(gone[1])
-	c.Converged()
-	orders.ExactlyOnce()
 }
 
 func TestZooKeeperOutage(t *testing.T) {
@@ -73,7 +75,7 @@ func TestZooKeeperOutage(t *testing.T) {
 		"ZooKeeper restarts with its data":    false,
 		"ZooKeeper restarts without its data": true,
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: volatile})
 			leader := c.Healthy()
 			before := c.Status(leader)
@@ -127,7 +129,7 @@ func TestZooKeeperOutage(t *testing.T) {
 func TestClusterServesWithEverySyncPolicy(t *testing.T) {
 	skipUnlessLong(t)
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "local_disk,quorum_mem"} {
-		t.Run(policy, func(t *testing.T) {
+		memnet.Run(t, policy, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Sync = policy }})
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
@@ -142,16 +144,18 @@ func TestClusterServesWithEverySyncPolicy(t *testing.T) {
 
 func TestSingleNodeCluster(t *testing.T) {
 	skipUnlessLong(t)
-	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
-	s := c.Status("n1")
-	require.Equal(t, []int{1, 1, 1}, []int{s.Quorum.Replicas, s.Quorum.Size, s.Quorum.InSync})
-	orders := c.Traffic("orders")
-	orders.Send(50)
-	c.Stop("n1")
-	c.StartNodes("n1")
-	c.Healthy()
-	orders.Send(50)
-	orders.ExactlyOnce()
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Nodes: 1})
+		s := c.Status("n1")
+		require.Equal(t, []int{1, 1, 1}, []int{s.Quorum.Replicas, s.Quorum.Size, s.Quorum.InSync})
+		orders := c.Traffic("orders")
+		orders.Send(50)
+		c.Stop("n1")
+		c.StartNodes("n1")
+		c.Healthy()
+		orders.Send(50)
+		orders.ExactlyOnce()
+	})
 }
 
 // An unreachable winner writes an epoch-start record. It then has the newest log and could win
@@ -159,42 +163,46 @@ func TestSingleNodeCluster(t *testing.T) {
 func TestUnreachableNodeIsNotReelected(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	nowhere := closedAddress(t)
-	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		if cfg.ID == "n3" {
-			cfg.Weight = 9
-			cfg.Advertise[listener.Repl] = nowhere
-		}
-	}})
-	c.StartNodes("n3", "n1")
-	c.AwaitEvent("n1", adminapi.KindFollowing, nil) // n3 has won; either node may report the election
-	c.StartNodes("n2")
-	require.NotEqual(t, "n3", c.Leader())
-	orders := c.Traffic("orders")
-	orders.Send(20)
-	c.Converged() // n3 dials the others without trouble
-	orders.ExactlyOnce()
+	memnet.Test(t, func(t *testing.T) {
+		nowhere := closedAddress(t)
+		c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
+			if cfg.ID == "n3" {
+				cfg.Weight = 9
+				cfg.Advertise[listener.Repl] = nowhere
+			}
+		}})
+		c.StartNodes("n3", "n1")
+		c.AwaitEvent("n1", adminapi.KindFollowing, nil) // n3 has won; either node may report the election
+		c.StartNodes("n2")
+		require.NotEqual(t, "n3", c.Leader())
+		orders := c.Traffic("orders")
+		orders.Send(20)
+		c.Converged() // n3 dials the others without trouble
+		orders.ExactlyOnce()
+	})
 }
 
 func TestLeaderWithoutItsDefaultOpenWirePortIsDegraded(t *testing.T) {
-	stomp := batontest.Loopback(batontest.ReservePorts(t, 4))
-	taken, err := net.Listen("tcp", listener.OpenWire.Derive(stomp))
-	require.NoError(t, err)
-	defer taken.Close()
-	c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) {
-		cfg.Listen[listener.STOMP] = stomp
-		cfg.Listen[listener.OpenWire] = ""
-	}})
-	c.StartNodes("n1")
-	status := c.Status(c.Leader())
-	health := problem.Find(problem.Cluster{Now: status.Now, Nodes: []adminapi.NodeReport{{Node: "n1", Status: &status}}})
-	require.Equal(t, problem.Degraded, health.Condition)
-	require.Contains(t, health.Reason, "n1 does not serve OpenWire")
+	memnet.Test(t, func(t *testing.T) {
+		stomp := batontest.Loopback(batontest.ReservePorts(t, 4))
+		taken, err := memnet.For(t).Listen(t.Context(), listener.OpenWire.Derive(stomp))
+		require.NoError(t, err)
+		defer taken.Close()
+		c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) {
+			cfg.Listen[listener.STOMP] = stomp
+			cfg.Listen[listener.OpenWire] = ""
+		}})
+		c.StartNodes("n1")
+		status := c.Status(c.Leader())
+		health := problem.Find(problem.Cluster{Now: status.Now, Nodes: []adminapi.NodeReport{{Node: "n1", Status: &status}}})
+		require.Equal(t, problem.Degraded, health.Condition)
+		require.Contains(t, health.Reason, "n1 does not serve OpenWire")
+	})
 }
 
 func TestClientPortInUse(t *testing.T) {
 	skipUnlessLong(t)
-	t.Run("another node becomes leader", func(t *testing.T) {
+	memnet.Run(t, "another node becomes leader", func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			if cfg.ID == "n3" {
 				cfg.Weight = 9
@@ -202,7 +210,7 @@ func TestClientPortInUse(t *testing.T) {
 		}})
 		c.StopZooKeeper() // no leader is elected before the port is occupied
 		c.StartNodes(c.IDs()...)
-		taken, err := net.Listen("tcp", c.Stomp("n3"))
+		taken, err := memnet.For(t).Listen(t.Context(), c.Stomp("n3"))
 		require.NoError(t, err)
 		defer taken.Close()
 		c.StartZooKeeper()
@@ -212,14 +220,14 @@ func TestClientPortInUse(t *testing.T) {
 		}
 		c.Traffic("orders").Send(1)
 	})
-	t.Run("single node retries", func(t *testing.T) {
+	memnet.Run(t, "single node retries", func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{
 			Nodes: 1,
 			Edit:  func(cfg *node.Config) { cfg.ElectionTimeout = 400 * time.Millisecond },
 		})
 		c.StopZooKeeper()
 		c.StartNodes("n1")
-		taken, err := net.Listen("tcp", c.Stomp("n1"))
+		taken, err := memnet.For(t).Listen(t.Context(), c.Stomp("n1"))
 		require.NoError(t, err)
 		defer taken.Close()
 		c.StartZooKeeper()
@@ -243,57 +251,60 @@ func TestClientPortInUse(t *testing.T) {
 
 // closedAddress returns an address that refuses connections.
 func closedAddress(t *testing.T) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	ln := memnet.Listen(t)
 	defer ln.Close()
 	return ln.Addr().String()
 }
 
 func TestNodeIsStartingUntilItHasJoined(t *testing.T) {
 	skipUnlessLong(t)
-	c := nodetest.New(t, nodetest.Config{})
-	c.StopZooKeeper()
-	c.StartNodes("n1")
-	var reasons []string
-	c.Until("the node reports the outage", func() string {
-		s := c.Status("n1")
-		if s.Role == adminapi.RoleStarting {
-			reasons = append(reasons, s.Reason)
-			return "it is starting"
-		}
-		require.Contains(t, s.Reason, "ZooKeeper is unreachable")
-		return ""
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, nodetest.Config{})
+		c.StopZooKeeper()
+		c.StartNodes("n1")
+		var reasons []string
+		c.Until("the node reports the outage", func() string {
+			s := c.Status("n1")
+			if s.Role == adminapi.RoleStarting {
+				reasons = append(reasons, s.Reason)
+				return "it is starting"
+			}
+			require.Contains(t, s.Reason, "ZooKeeper is unreachable")
+			return ""
+		})
+		require.Contains(t, reasons, "connecting to ZooKeeper")
 	})
-	require.Contains(t, reasons, "connecting to ZooKeeper")
 }
 
 // A send that waits for space is not a stall. The nodes write no test records meanwhile.
 func TestFullQueueCausesNoElection(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	rules, err := policy.Parse([]byte("destinations: [{match: /queue/q, limits: {messages: 1, wait: unlimited}}]"), policy.Default())
-	require.NoError(t, err)
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Policies = rules }})
-	conn := dialLeader(t, c)
-	send(t, conn, "/queue/q", "fills the queue")
-	leader := c.Leader()
-	before := c.Status(leader)
+	memnet.Test(t, func(t *testing.T) {
+		rules, err := policy.Parse([]byte("destinations: [{match: /queue/q, limits: {messages: 1, wait: unlimited}}]"), policy.Default())
+		require.NoError(t, err)
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Policies = rules }})
+		conn := dialLeader(t, c)
+		send(t, conn, "/queue/q", "fills the queue")
+		leader := c.Leader()
+		before := c.Status(leader)
 
-	require.NoError(t, conn.Write("SEND", "waits", "destination:/queue/q", "receipt:r"))
-	began := time.Now()
-	c.Until("the send has waited for longer than the stall limit", func() string {
-		s := c.Status(leader)
-		require.Equal(t, adminapi.StateServing, s.State, s.Reason)
-		require.Equal(t, before.Epoch, s.Epoch)
-		require.Equal(t, before.Positions.Append, s.Positions.Append)
-		if time.Since(began) < stall.Limit(nodetest.ElectionTimeout)+2*time.Second {
-			return "not yet"
-		}
-		return ""
+		require.NoError(t, conn.Write("SEND", "waits", "destination:/queue/q", "receipt:r"))
+		began := time.Now()
+		c.Until("the send has waited for longer than the stall limit", func() string {
+			s := c.Status(leader)
+			require.Equal(t, adminapi.StateServing, s.State, s.Reason)
+			require.Equal(t, before.Epoch, s.Epoch)
+			require.Equal(t, before.Positions.Append, s.Positions.Append)
+			if time.Since(began) < stall.Limit(nodetest.ElectionTimeout)+2*time.Second {
+				return "not yet"
+			}
+			return ""
+		})
+
+		_, err = adminOf(c, leader).Purge(c.RequestContext(), "q", nil)
+		require.NoError(t, err)
+		_, err = conn.Await("RECEIPT")
+		require.NoError(t, err)
 	})
-
-	_, err = adminOf(c, leader).Purge(c.RequestContext(), "q", nil)
-	require.NoError(t, err)
-	_, err = conn.Await("RECEIPT")
-	require.NoError(t, err)
 }

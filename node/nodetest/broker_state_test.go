@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/nodetest"
 	"baton/node/protocol/stomp"
 	"baton/node/protocol/stompserver/stomptest"
@@ -21,7 +22,7 @@ func dialLeader(t *testing.T, c *nodetest.Cluster) *stomptest.Conn {
 	for _, id := range c.IDs() {
 		all = append(all, c.Stomp(id))
 	}
-	conn, err := stomptest.Dial(all)
+	conn, err := stomptest.DialOn(memnet.For(t), all)
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
@@ -53,40 +54,43 @@ func unixMilli(d time.Duration) string {
 func TestBrokerStateSurvivesFailover(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{})
-	conn := dialLeader(t, c)
-	for _, id := range []string{"a", "b"} {
-		require.NoError(t, conn.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
-	}
-	const scheduled = 40
-	for i := range scheduled { // due before, during and after the failover
-		require.NoError(t, conn.Request("SEND", fmt.Sprint(i), "destination:/queue/later", fmt.Sprintf("AMQ_SCHEDULED_DELAY:%d", 100+i*50)))
-	}
-	require.NoError(t, conn.Request("SEND", "x", "destination:/queue/returned", "priority:7"))
-	require.NoError(t, conn.Request("SEND", "short", "destination:/queue/short", "expires:"+unixMilli(2*time.Second)))
-	subscribe(t, conn, "returned")
-	require.NoError(t, conn.Request("NACK", "", "id:"+message(t, conn).Get("ack")))
-	again := message(t, conn)
-	require.Equal(t, "2", again.Get("JMSXDeliveryCount"))
-	require.NoError(t, conn.Request("NACK", "", "id:"+again.Get("ack")))
-	conn.Close()
-	// Redelivery counts are written asynchronously. This receipt shows that the count is committed.
-	conn = dialLeader(t, c)
-	subscribe(t, conn, "returned")
-	require.Equal(t, "3", message(t, conn).Get("JMSXDeliveryCount"))
-	require.NoError(t, conn.Request("SEND", "marker", "destination:/queue/marker"))
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{})
+		conn := dialLeader(t, c)
+		for _, id := range []string{"a", "b"} {
+			require.NoError(t, conn.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
+		}
+		const scheduled = 40
+		for i := range scheduled { // due before, during and after the failover
+			delay := fmt.Sprintf("AMQ_SCHEDULED_DELAY:%d", 100+i*50)
+			require.NoError(t, conn.Request("SEND", fmt.Sprint(i), "destination:/queue/later", delay))
+		}
+		require.NoError(t, conn.Request("SEND", "x", "destination:/queue/returned", "priority:7"))
+		require.NoError(t, conn.Request("SEND", "short", "destination:/queue/short", "expires:"+unixMilli(2*time.Second)))
+		subscribe(t, conn, "returned")
+		require.NoError(t, conn.Request("NACK", "", "id:"+message(t, conn).Get("ack")))
+		again := message(t, conn)
+		require.Equal(t, "2", again.Get("JMSXDeliveryCount"))
+		require.NoError(t, conn.Request("NACK", "", "id:"+again.Get("ack")))
+		conn.Close()
+		// Redelivery counts are written asynchronously. This receipt shows that the count is committed.
+		conn = dialLeader(t, c)
+		subscribe(t, conn, "returned")
+		require.Equal(t, "3", message(t, conn).Get("JMSXDeliveryCount"))
+		require.NoError(t, conn.Request("SEND", "marker", "destination:/queue/marker"))
 
-	leader := c.Healthy()
-	c.Stop(leader)
-	next := dialLeader(t, c)
-	t.Run("redelivery counts", func(t *testing.T) {
+		leader := c.Healthy()
+		c.Stop(leader)
+		next := dialLeader(t, c)
+
+		// Redelivery counts.
 		subscribe(t, next, "returned")
 		f := message(t, next)
 		require.Equal(t, []string{"x", "true", "7"}, []string{string(f.Body), f.Get("redelivered"), f.Get("priority")})
 		require.Equal(t, "3", f.Get("JMSXDeliveryCount"), "the old leader's end does not count")
 		require.NoError(t, next.Request("ACK", "", "id:"+f.Get("ack")))
-	})
-	t.Run("deduplication IDs", func(t *testing.T) {
+
+		// Deduplication IDs.
 		for _, id := range []string{"a", "b", "c"} {
 			require.NoError(t, next.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
 		}
@@ -97,8 +101,8 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 			}
 			return ""
 		})
-	})
-	t.Run("scheduled messages", func(t *testing.T) {
+
+		// Scheduled messages.
 		subscribe(t, next, "later")
 		seen := map[string]int{}
 		for range scheduled {
@@ -108,15 +112,15 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		}
 		require.Len(t, seen, scheduled, "each once")
 		require.EqualValues(t, scheduled, c.Queue(c.Leader(), "later").Enqueued)
-	})
-	t.Run("message expiry", func(t *testing.T) {
+
+		// Message expiry.
 		subscribe(t, next, "DLQ")
-		f := message(t, next)
+		f = message(t, next)
 		require.Equal(t, []string{"short", "/queue/short"}, []string{string(f.Body), f.Get("original-destination")})
+		c.StartNodes(leader)
+		c.Converged()
+		for _, id := range c.IDs() {
+			require.EqualValues(t, 1, c.Queue(id, "DLQ").Depth, id)
+		}
 	})
-	c.StartNodes(leader)
-	c.Converged()
-	for _, id := range c.IDs() {
-		require.EqualValues(t, 1, c.Queue(id, "DLQ").Depth, id)
-	}
 }

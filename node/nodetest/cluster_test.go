@@ -1,7 +1,6 @@
 package nodetest_test
 
 import (
-	"net"
 	"runtime"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/nodetest"
 )
@@ -20,27 +20,28 @@ func skipUnlessLong(t *testing.T) {
 }
 
 func TestClusterServes(t *testing.T) {
-	c := nodetest.Start(t, nodetest.Config{})
-	leader := c.Healthy()
-	orders := c.Traffic("orders")
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{})
+		leader := c.Healthy()
+		orders := c.Traffic("orders")
 
-	t.Run("a confirmed message is on every node", func(t *testing.T) {
+		// A confirmed message is on every node.
 		orders.Send(20)
 		c.Converged()
 		for _, id := range c.IDs() {
 			require.EqualValues(t, 20, c.Queue(id, "orders").Depth, id)
 		}
-	})
-	t.Run("followers refuse clients", func(t *testing.T) {
+
+		// Followers refuse clients.
 		for _, id := range c.Followers(leader) {
-			conn, err := net.DialTimeout("tcp", c.Stomp(id), time.Second)
+			conn, err := memnet.Dial(t, c.Stomp(id))
 			if err == nil {
 				conn.Close()
 			}
 			require.ErrorContains(t, err, "connection refused", id)
 		}
-	})
-	t.Run("leadership transfers to the requested node", func(t *testing.T) {
+
+		// Leadership transfers to the requested node.
 		to := c.Followers(leader)[1]
 		require.ErrorContains(t, c.Transfer(to, leader), "send the request to the leader, "+leader)
 		require.ErrorContains(t, c.Transfer(leader, leader), "is already the leader")
@@ -54,9 +55,9 @@ func TestClusterServes(t *testing.T) {
 		stop()
 		require.Equal(t, adminapi.RoleFollower, c.Status(leader).Role)
 		leader = to
-	})
-	t.Run("a stopping leader transfers leadership", func(t *testing.T) {
-		stop := orders.Produce(2)
+
+		// A stopping leader transfers leadership.
+		stop = orders.Produce(2)
 		orders.AwaitReceipts(20)
 		c.Stop(leader)
 		orders.AwaitReceipts(20)
@@ -65,8 +66,8 @@ func TestClusterServes(t *testing.T) {
 		require.NotEqual(t, leader, c.Leader())
 		c.StartNodes(leader)
 		c.Converged()
-	})
-	t.Run("no loss and no duplicates", func(t *testing.T) {
+
+		// No loss and no duplicates.
 		orders.ExactlyOnce()
 		c.Converged()
 		t.Logf("longest time between two receipts: %v", orders.Gap())
@@ -75,7 +76,7 @@ func TestClusterServes(t *testing.T) {
 
 func TestStoppedNodesLeakNothing(t *testing.T) {
 	before := runtime.NumGoroutine() + 1 // Eventually calls from one of its own
-	t.Run("cluster lifetime", func(t *testing.T) {
+	memnet.Run(t, "cluster lifetime", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
 		orders.Send(5)

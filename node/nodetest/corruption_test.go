@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -38,30 +39,32 @@ func smallSegments(c *node.Config) { c.SegmentSize = 16 << 10 }
 func TestCorruptLeaderIsRepaired(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Nodes: 5, Edit: smallSegments})
-	leader := c.Healthy()
-	orders := c.Traffic("orders").Padded(3000) // more than the leader keeps in memory
-	orders.Send(300)
-	c.Converged()
-	incarnation := c.Status(leader).Incarnation
-	fresh := c.Followers(leader)[0]
-	c.Stop(fresh)
-	c.Wipe(fresh)
-	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
-	c.StartNodes(fresh) // makes the leader read the corrupt record
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Nodes: 5, Edit: smallSegments})
+		leader := c.Healthy()
+		orders := c.Traffic("orders").Padded(3000) // more than the leader keeps in memory
+		orders.Send(300)
+		c.Converged()
+		incarnation := c.Status(leader).Incarnation
+		fresh := c.Followers(leader)[0]
+		c.Stop(fresh)
+		c.Wipe(fresh)
+		corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
+		c.StartNodes(fresh) // makes the leader read the corrupt record
 
-	c.AwaitEvent(leader, adminapi.KindCorruption, nil)
-	c.AwaitEvent(leader, adminapi.KindSnapshotStarted, nil)
-	e := c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
-	require.Contains(t, e.Text, "installed a snapshot from")
-	require.NotEqual(t, leader, c.Healthy(), "the others served meanwhile")
-	c.Converged()
-	require.Equal(t, incarnation, c.Status(leader).Incarnation, "it is the same disk, and keeps its promises")
-	for _, id := range c.IDs() {
-		require.EqualValues(t, 300, c.Queue(id, "orders").Depth, id)
-	}
-	orders.Send(20)
-	orders.ExactlyOnce()
+		c.AwaitEvent(leader, adminapi.KindCorruption, nil)
+		c.AwaitEvent(leader, adminapi.KindSnapshotStarted, nil)
+		e := c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
+		require.Contains(t, e.Text, "installed a snapshot from")
+		require.NotEqual(t, leader, c.Healthy(), "the others served meanwhile")
+		c.Converged()
+		require.Equal(t, incarnation, c.Status(leader).Incarnation, "it is the same disk, and keeps its promises")
+		for _, id := range c.IDs() {
+			require.EqualValues(t, 300, c.Queue(id, "orders").Depth, id)
+		}
+		orders.Send(20)
+		orders.ExactlyOnce()
+	})
 }
 
 // The scrubber finds corruption in records that no client reads, on a follower and on the leader.
@@ -72,7 +75,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 		"on a follower": func(c *nodetest.Cluster, leader string) string { return c.Followers(leader)[0] },
 		"on the leader": func(_ *nodetest.Cluster, leader string) string { return leader },
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
@@ -97,7 +100,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 			orders.ExactlyOnce()
 		})
 	}
-	t.Run("on a single-node cluster", func(t *testing.T) {
+	memnet.Run(t, "on a single-node cluster", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: scrubQuickly})
 		orders := c.Traffic("orders")
 		orders.Send(300)
@@ -115,7 +118,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 
 // A consumer requests a message that is corrupt on the leader.
 func TestConsumerReadDetectsCorruption(t *testing.T) {
-	t.Run("another node has an intact copy", func(t *testing.T) {
+	memnet.Run(t, "another node has an intact copy", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 		old := c.Healthy()
 		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
@@ -131,7 +134,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 			return contains(e.Text, "installed a snapshot from")
 		})
 	})
-	t.Run("no intact copy exists", func(t *testing.T) {
+	memnet.Run(t, "no intact copy exists", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: smallSegments})
 		orders := c.Traffic("orders").Padded(1000) // the corruption is in a message body
 		orders.Send(100)
@@ -139,7 +142,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		c.StartNodes("n1")
 		c.Healthy()
 		corruptOldestSegment(t, c.NodeConfig("n1").DataDir)
-		conn, err := stomptest.Dial([]string{c.Stomp("n1")})
+		conn, err := stomptest.DialOn(memnet.For(t), []string{c.Stomp("n1")})
 		require.NoError(t, err)
 		defer conn.Close()
 		require.NoError(t, conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
@@ -153,30 +156,32 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 }
 
 func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
-	c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
-	leader := c.Healthy()
-	orders := c.Traffic("orders")
-	orders.Send(300)
-	c.Converged()
-	id := c.Followers(leader)[0]
-	incarnation := c.Status(id).Incarnation
-	c.Stop(id)
-	corruptOldestSegment(t, c.NodeConfig(id).DataDir)
-	c.Remove(id, "index") // so that it reads the log at start
-	cfg := c.NodeConfig(id)
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
+		leader := c.Healthy()
+		orders := c.Traffic("orders")
+		orders.Send(300)
+		c.Converged()
+		id := c.Followers(leader)[0]
+		incarnation := c.Status(id).Incarnation
+		c.Stop(id)
+		corruptOldestSegment(t, c.NodeConfig(id).DataDir)
+		c.Remove(id, "index") // so that it reads the log at start
+		cfg := c.NodeConfig(id)
 
-	cfg.Replicas = 1
-	c.StartAs(id, cfg) // as on the first node of a cluster to which members were added
-	c.Stop(id)
-	c.StartNodes(id)
-	c.AwaitEvent(id, adminapi.KindCorruption, nil)
-	c.Converged()
-	require.Equal(t, incarnation, c.Status(id).Incarnation)
-	names, err := filepath.Glob(filepath.Join(cfg.DataDir, "damaged-1", "*.log"))
-	require.NoError(t, err)
-	require.NotEmpty(t, names, "the damaged log is kept")
-	orders.Send(20)
-	orders.ExactlyOnce()
+		cfg.Replicas = 1
+		c.StartAs(id, cfg) // as on the first node of a cluster to which members were added
+		c.Stop(id)
+		c.StartNodes(id)
+		c.AwaitEvent(id, adminapi.KindCorruption, nil)
+		c.Converged()
+		require.Equal(t, incarnation, c.Status(id).Incarnation)
+		names, err := filepath.Glob(filepath.Join(cfg.DataDir, "damaged-1", "*.log"))
+		require.NoError(t, err)
+		require.NotEmpty(t, names, "the damaged log is kept")
+		orders.Send(20)
+		orders.ExactlyOnce()
+	})
 }
 
 // scrubQuickly configures small segments and a scrubber that finds corruption within milliseconds.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
 	"baton/node/nodetest"
@@ -34,32 +35,34 @@ func TestNodeWithoutDataDirectoryDoesNotCount(t *testing.T) {
 	for _, role := range []string{adminapi.RoleLeader, adminapi.RoleFollower} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
-			c := nodetest.Start(t, nodetest.Config{})
-			victim := c.Healthy()
-			if role == adminapi.RoleFollower {
-				victim = c.Followers(victim)[0]
-			}
-			orders := c.Traffic("orders")
-			orders.Send(10)
-			dir := c.NodeConfig(victim).DataDir
-			require.NoError(t, os.Rename(dir, dir+".moved"))
-			c.Until("an intact leader does not count the node", func() string {
-				l := c.Status(c.Leader())
-				if l.Node == victim || l.Quorum.InSync != 2 {
-					return fmt.Sprint(l.Node, l.Quorum)
+			memnet.Test(t, func(t *testing.T) {
+				c := nodetest.Start(t, nodetest.Config{})
+				victim := c.Healthy()
+				if role == adminapi.RoleFollower {
+					victim = c.Followers(victim)[0]
 				}
-				return ""
-			})
-			p := awaitOnlyProblem(c, problem.DataLost, victim)
-			require.Contains(t, p.Cause, dir)
-			require.Equal(t, "baton node restart "+victim, p.Command)
+				orders := c.Traffic("orders")
+				orders.Send(10)
+				dir := c.NodeConfig(victim).DataDir
+				require.NoError(t, os.Rename(dir, dir+".moved"))
+				c.Until("an intact leader does not count the node", func() string {
+					l := c.Status(c.Leader())
+					if l.Node == victim || l.Quorum.InSync != 2 {
+						return fmt.Sprint(l.Node, l.Quorum)
+					}
+					return ""
+				})
+				p := awaitOnlyProblem(c, problem.DataLost, victim)
+				require.Contains(t, p.Cause, dir)
+				require.Equal(t, "baton node restart "+victim, p.Command)
 
-			orders.Send(10)
-			require.LessOrEqual(t, c.Status(victim).Counters.Enqueued, uint64(10))
-			c.Stop(victim)
-			c.StartNodes(victim)
-			c.Healthy()
-			orders.ExactlyOnce()
+				orders.Send(10)
+				require.LessOrEqual(t, c.Status(victim).Counters.Enqueued, uint64(10))
+				c.Stop(victim)
+				c.StartNodes(victim)
+				c.Healthy()
+				orders.ExactlyOnce()
+			})
 		})
 	}
 }
@@ -72,29 +75,31 @@ func TestDeletedLogIsRepairedFromTheLeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := nodetest.Start(t, nodetest.Config{})
-			ids := victims(c, c.Healthy())
-			orders := c.Traffic("orders")
-			orders.Send(10)
-			for _, id := range ids {
-				require.NoError(t, os.RemoveAll(filepath.Join(c.NodeConfig(id).DataDir, "log")))
-			}
-			for _, id := range ids {
-				c.AwaitEvent(id, adminapi.KindSnapshotStarted, func(e nodetest.Event) bool {
-					return e.Fields["leader"] != ""
-				})
-			}
-			c.Until("no problem remains", func() string {
-				h := findHealth(c)
-				if h.Condition != problem.Healthy {
-					return h.Reason
+			memnet.Test(t, func(t *testing.T) {
+				c := nodetest.Start(t, nodetest.Config{})
+				ids := victims(c, c.Healthy())
+				orders := c.Traffic("orders")
+				orders.Send(10)
+				for _, id := range ids {
+					require.NoError(t, os.RemoveAll(filepath.Join(c.NodeConfig(id).DataDir, "log")))
 				}
-				return ""
+				for _, id := range ids {
+					c.AwaitEvent(id, adminapi.KindSnapshotStarted, func(e nodetest.Event) bool {
+						return e.Fields["leader"] != ""
+					})
+				}
+				c.Until("no problem remains", func() string {
+					h := findHealth(c)
+					if h.Condition != problem.Healthy {
+						return h.Reason
+					}
+					return ""
+				})
+				c.StopAll()
+				c.StartNodes(c.IDs()...)
+				c.Healthy()
+				orders.ExactlyOnce()
 			})
-			c.StopAll()
-			c.StartNodes(c.IDs()...)
-			c.Healthy()
-			orders.ExactlyOnce()
 		})
 	}
 }
@@ -102,17 +107,19 @@ func TestDeletedLogIsRepairedFromTheLeader(t *testing.T) {
 func TestSingleNodeWithoutDataDirectoryCanBeDrained(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
-	id := c.Healthy()
-	orders := c.Traffic("orders")
-	orders.Send(10)
-	require.NoError(t, os.RemoveAll(c.NodeConfig(id).DataDir))
-	p := awaitOnlyProblem(c, problem.DataLost, id)
-	require.Contains(t, p.Remedy, "Do not restart")
-	refused := c.Traffic("other")
-	stop := refused.Produce(1)
-	refused.AwaitRefusal("lost its data files")
-	stop()
-	require.Zero(t, refused.Receipts())
-	orders.ExactlyOnce()
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Nodes: 1})
+		id := c.Healthy()
+		orders := c.Traffic("orders")
+		orders.Send(10)
+		require.NoError(t, os.RemoveAll(c.NodeConfig(id).DataDir))
+		p := awaitOnlyProblem(c, problem.DataLost, id)
+		require.Contains(t, p.Remedy, "Do not restart")
+		refused := c.Traffic("other")
+		stop := refused.Produce(1)
+		refused.AwaitRefusal("lost its data files")
+		stop()
+		require.Zero(t, refused.Receipts())
+		orders.ExactlyOnce()
+	})
 }

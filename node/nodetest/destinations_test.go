@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/broker/route"
@@ -22,7 +23,7 @@ func dialAs(t *testing.T, c *nodetest.Cluster, id string) *stomptest.Conn {
 	for _, node := range c.IDs() {
 		all = append(all, c.Stomp(node))
 	}
-	conn, err := stomptest.Dial(all, "client-id:"+id)
+	conn, err := stomptest.DialOn(memnet.For(t), all, "client-id:"+id)
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
@@ -47,69 +48,73 @@ func receiveBodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 // Durable subscriptions, virtual topics, composite destinations, wildcards and group order survive
 // a failover. State that belongs to a connection does not.
 func TestDestinationsSurviveFailover(t *testing.T) {
-	c := nodetest.Start(t, nodetest.Config{})
-	durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
-	me := dialAs(t, c, "me")
-	require.NoError(t, me.Request("SUBSCRIBE", "", durable...)) // it exists when the leader stops
-	orders := []string{"id:v", "destination:/queue/Consumer.X.VirtualTopic.Orders", "ack:client-individual"}
-	x := dialLeader(t, c)
-	require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
-	x.Close()
-	p := dialLeader(t, c)
-	send(t, p, "/queue/ask", "question", "reply-to:/temp-queue/mine")
-	for g := range 3 {
-		for i := range 20 {
-			send(t, p, "/queue/groups", fmt.Sprint(i), fmt.Sprint("JMSXGroupID:", g))
-		}
-	}
-	me.Close()
-	send(t, p, "/topic/a.b,/queue/w.1,/queue/w.2", "before", "n:1")
-	send(t, p, "/topic/a.b", "unwanted", "n:0")
-	send(t, p, "/topic/VirtualTopic.Orders", "order 1")
-
-	leader := c.Healthy()
-	c.Stop(leader)
-	p = dialLeader(t, c)
-	send(t, p, "/topic/a", "after", "n:2")
-	send(t, p, "/topic/VirtualTopic.Orders", "order 2")
-	t.Run("durable subscription", func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{})
+		durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
 		me := dialAs(t, c, "me")
+		require.NoError(t, me.Request("SUBSCRIBE", "", durable...)) // it exists when the leader stops
+		orders := []string{"id:v", "destination:/queue/Consumer.X.VirtualTopic.Orders", "ack:client-individual"}
+		x := dialLeader(t, c)
+		require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
+		x.Close()
+		p := dialLeader(t, c)
+		send(t, p, "/queue/ask", "question", "reply-to:/temp-queue/mine")
+		for g := range 3 {
+			for i := range 20 {
+				send(t, p, "/queue/groups", fmt.Sprint(i), fmt.Sprint("JMSXGroupID:", g))
+			}
+		}
+		me.Close()
+		send(t, p, "/topic/a.b,/queue/w.1,/queue/w.2", "before", "n:1")
+		send(t, p, "/topic/a.b", "unwanted", "n:0")
+		send(t, p, "/topic/VirtualTopic.Orders", "order 1")
+
+		leader := c.Healthy()
+		c.Stop(leader)
+		p = dialLeader(t, c)
+		send(t, p, "/topic/a", "after", "n:2")
+		send(t, p, "/topic/VirtualTopic.Orders", "order 2")
+
+		// Durable subscription.
+		me = dialAs(t, c, "me")
 		require.NoError(t, me.Request("SUBSCRIBE", "", durable...))
 		require.Equal(t, []string{"before", "after"}, receiveBodies(t, me, 2))
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:d", "activemq.subscriptionName:s"))
 		send(t, p, "/topic/a", "too late", "n:3")
-	})
-	t.Run("virtual topic", func(t *testing.T) {
-		x := dialLeader(t, c)
+
+		// Virtual topic.
+		x = dialLeader(t, c)
 		require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
 		require.Equal(t, []string{"order 1", "order 2"}, receiveBodies(t, x, 2))
-	})
-	t.Run("wildcard subscription", func(t *testing.T) {
+
+		// Wildcard subscription.
 		w := dialLeader(t, c)
 		subscribe(t, w, "w.*")
 		require.Equal(t, []string{"before", "before"}, receiveBodies(t, w, 2))
 		send(t, p, "/queue/w.3", "new")
 		require.Equal(t, []string{"new"}, receiveBodies(t, w, 1))
-	})
-	t.Run("message groups", func(t *testing.T) { testGroups(t, dialLeader(t, c), dialLeader(t, c)) })
-	t.Run("temporary queue", func(t *testing.T) {
+
+		// Message groups.
+		testGroups(t, dialLeader(t, c), dialLeader(t, c))
+
+		// Temporary queue.
 		r := dialLeader(t, c)
 		subscribe(t, r, "ask")
 		to := message(t, r).Get("reply-to")
 		require.ErrorContains(t, r.Request("SEND", "answer", "destination:"+to), "the connection that created it may have closed")
-	})
-	c.StartNodes(leader)
-	c.Converged()
-	for _, id := range c.IDs() {
-		for _, q := range []string{"w.1", "w.2", "groups", "Consumer.X.VirtualTopic.Orders"} {
-			c.Until(q+" is empty on "+id, func() string {
-				if n := c.Queue(id, q).Depth; n > 0 {
-					return fmt.Sprint(n, " messages are left")
-				}
-				return ""
-			})
+		c.StartNodes(leader)
+		c.Converged()
+		for _, id := range c.IDs() {
+			for _, q := range []string{"w.1", "w.2", "groups", "Consumer.X.VirtualTopic.Orders"} {
+				c.Until(q+" is empty on "+id, func() string {
+					if n := c.Queue(id, q).Depth; n > 0 {
+						return fmt.Sprint(n, " messages are left")
+					}
+					return ""
+				})
+			}
 		}
-	}
+	})
 }
 
 // testGroups checks that each of three groups of twenty messages goes to one consumer, in order.
@@ -162,23 +167,27 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 }
 
 func TestSelectorAwareGroupSurvivesFailover(t *testing.T) {
-	checkSelectorAwareGroup(t, func(c *nodetest.Cluster) { c.Stop(c.Healthy()) })
+	memnet.Test(t, func(t *testing.T) {
+		checkSelectorAwareGroup(t, func(c *nodetest.Cluster) { c.Stop(c.Healthy()) })
+	})
 }
 
 // An isolated leader disconnects its consumers, and its proposals commit when it has a quorum again.
 // It must not propose the removal of their selectors.
 func TestSelectorAwareGroupSurvivesSuspension(t *testing.T) {
 	skipUnlessLong(t)
-	checkSelectorAwareGroup(t, func(c *nodetest.Cluster) {
-		leader := c.Healthy()
-		followers := c.Followers(leader)
-		c.StopZooKeeper()
-		c.Stop(followers...)
-		c.AwaitEvent(leader, adminapi.KindNoQuorum, func(e nodetest.Event) bool {
-			return contains(e.Text, "is isolated")
+	memnet.Test(t, func(t *testing.T) {
+		checkSelectorAwareGroup(t, func(c *nodetest.Cluster) {
+			leader := c.Healthy()
+			followers := c.Followers(leader)
+			c.StopZooKeeper()
+			c.Stop(followers...)
+			c.AwaitEvent(leader, adminapi.KindNoQuorum, func(e nodetest.Event) bool {
+				return contains(e.Text, "is isolated")
+			})
+			c.StartZooKeeper()
+			c.StartNodes(followers...)
 		})
-		c.StartZooKeeper()
-		c.StartNodes(followers...)
 	})
 }
 

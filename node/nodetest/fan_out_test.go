@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -33,6 +34,7 @@ func indexWrites(op vfs.Op) bool {
 // Producers cannot run ahead of the leader's index. A follower with a slow index stops appending, and the
 // other nodes continue without it.
 func TestUnappliedWorkIsBounded(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	const subscriptions, referenceBytes = 500, 30
 	for role, mostCopies := range map[string]uint64{"leader": 100_000, "follower": 250_000} {
@@ -76,52 +78,54 @@ func TestUnappliedWorkIsBounded(t *testing.T) {
 func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		fastRetention(cfg)
-		cfg.DedupCount, cfg.DedupBytes = 200, 4*segment
-		// This raises Config.ResendTime, so that an expiry by count is too early at any send rate.
-		cfg.QuorumTimeout = node.DefaultDedupWindow
-	}})
-	leader := c.Healthy()
-	addSubscriptions(t, c, 100)
-	conn := dialLeader(t, c)
-	pay := func() uint64 {
-		send(t, conn, "/queue/payments", "x", "baton-dedup-id:payment")
-		_, err := adminOf(c, leader).Browse(t.Context(), "payments", adminapi.Browse{}) // waits for the index
-		require.NoError(t, err)
-		return c.Queue(leader, "payments").Depth
-	}
-	pay()
-	first := c.Status(leader).Positions.Append
-	for i := range 100 {
-		send(t, conn, "/topic/t", "x", fmt.Sprint("baton-dedup-id:", i))
-	}
-	for i := range 100 {
-		require.NoError(t, adminOf(c, leader).Unsubscribe(t.Context(), "app", fmt.Sprint(i)))
-	}
-	c.Until("the first send is trimmed", func() string {
-		if start := c.Status(leader).Positions.Start; start < first {
-			return fmt.Sprint("the log starts at ", start)
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+			fastRetention(cfg)
+			cfg.DedupCount, cfg.DedupBytes = 200, 4*segment
+			// This raises Config.ResendTime, so that an expiry by count is too early at any send rate.
+			cfg.QuorumTimeout = node.DefaultDedupWindow
+		}})
+		leader := c.Healthy()
+		addSubscriptions(t, c, 100)
+		conn := dialLeader(t, c)
+		pay := func() uint64 {
+			send(t, conn, "/queue/payments", "x", "baton-dedup-id:payment")
+			_, err := adminOf(c, leader).Browse(t.Context(), "payments", adminapi.Browse{}) // waits for the index
+			require.NoError(t, err)
+			return c.Queue(leader, "payments").Depth
 		}
-		return ""
-	})
-	require.EqualValues(t, 1, pay())
-	require.Nil(t, c.Status(leader).ShortDedupWindow)
-
-	// An ID that was moved expires later, so the number of sends until the first expiry varies.
-	sent := 0
-	c.Until("the status reports the short window", func() string {
-		for range 50 {
-			send(t, conn, "/queue/other", "x", fmt.Sprint("baton-dedup-id:", sent))
-			sent++
+		pay()
+		first := c.Status(leader).Positions.Append
+		for i := range 100 {
+			send(t, conn, "/topic/t", "x", fmt.Sprint("baton-dedup-id:", i))
 		}
-		s := c.Status(leader)
-		if slices.ContainsFunc(problem.FindLocal(&s), func(p problem.Problem) bool {
-			return p.Kind == problem.DedupWindowShort && strings.Contains(p.Remedy, "--dedup-count")
-		}) {
+		for i := range 100 {
+			require.NoError(t, adminOf(c, leader).Unsubscribe(t.Context(), "app", fmt.Sprint(i)))
+		}
+		c.Until("the first send is trimmed", func() string {
+			if start := c.Status(leader).Positions.Start; start < first {
+				return fmt.Sprint("the log starts at ", start)
+			}
 			return ""
-		}
-		return "it does not"
+		})
+		require.EqualValues(t, 1, pay())
+		require.Nil(t, c.Status(leader).ShortDedupWindow)
+
+		// An ID that was moved expires later, so the number of sends until the first expiry varies.
+		sent := 0
+		c.Until("the status reports the short window", func() string {
+			for range 50 {
+				send(t, conn, "/queue/other", "x", fmt.Sprint("baton-dedup-id:", sent))
+				sent++
+			}
+			s := c.Status(leader)
+			if slices.ContainsFunc(problem.FindLocal(&s), func(p problem.Problem) bool {
+				return p.Kind == problem.DedupWindowShort && strings.Contains(p.Remedy, "--dedup-count")
+			}) {
+				return ""
+			}
+			return "it does not"
+		})
+		c.Converged()
 	})
-	c.Converged()
 }

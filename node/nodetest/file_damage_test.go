@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/client"
@@ -114,7 +115,9 @@ func TestEveryFileHasAnAnswerToDamage(t *testing.T) {
 			if nodes > 1 {
 				skipUnlessLong(t)
 			}
-			f := newDamageFixture(t, nodes)
+			dir := t.TempDir()
+			var f *damageFixture
+			memnet.Test(t, func(t *testing.T) { f = newDamageFixture(t, dir, nodes) })
 			for _, victims := range slices.Compact([]int{1, nodes}) {
 				for _, kind := range fileKinds {
 					for damage, name := range damageNames {
@@ -123,12 +126,12 @@ func TestEveryFileHasAnAnswerToDamage(t *testing.T) {
 						}
 						t.Run(fmt.Sprintf("%s %s on %d", kind.name, name, victims), func(t *testing.T) {
 							t.Parallel()
-							f.checkDamage(t, kind, damage, victims)
+							memnet.Test(t, func(t *testing.T) { f.checkDamage(t, kind, damage, victims) })
 						})
 					}
 				}
 			}
-			t.Run("copied in two passes without deletion", func(t *testing.T) { f.checkLeftovers(t) })
+			memnet.Run(t, "copied in two passes without deletion", f.checkLeftovers)
 		})
 	}
 }
@@ -163,9 +166,13 @@ func stopConverged(c *nodetest.Cluster) {
 func rootOf(c *nodetest.Cluster) string { return filepath.Dir(c.NodeConfig("n1").DataDir) }
 
 // newDamageFixture runs a cluster four times. Two runs trim the log, and two runs store orders.
-func newDamageFixture(t *testing.T, nodes int) *damageFixture {
+func newDamageFixture(t *testing.T, fixtureDir string, nodes int) *damageFixture {
 	f := &damageFixture{nodes: nodes}
 	_, f.certs = issueNodeCertificates(t)
+	for id, issued := range f.certs { // the fixture outlives t
+		f.certs[id] = filepath.Join(fixtureDir, "tls-"+id)
+		require.NoError(t, os.Rename(issued, f.certs[id]))
+	}
 	trims := func() bool { return len(f.copies) < 2 }
 	c := nodetest.New(t, nodetest.Config{
 		Nodes: nodes,
@@ -177,7 +184,7 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 		},
 	})
 	orders := c.Traffic("orders").Padded(3000)
-	for range 4 {
+	for run := range 4 {
 		c.StartNodes(c.IDs()...)
 		c.Healthy()
 		if trims() {
@@ -188,7 +195,7 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 		}
 		stopConverged(c)
 		c.StopZooKeeper()
-		f.copies = append(f.copies, t.TempDir())
+		f.copies = append(f.copies, filepath.Join(fixtureDir, fmt.Sprint(run)))
 		require.NoError(t, os.CopyFS(f.copies[len(f.copies)-1], os.DirFS(rootOf(c))))
 		c.StartZooKeeper()
 	}

@@ -85,6 +85,7 @@ func startOnSmallDisks(t *testing.T) *nodetest.Cluster {
 // Three nodes run on full file systems. Producers get errors, consumers can drain the queue, and
 // the cluster recovers when space is freed. No message is lost.
 func TestFullDisk(t *testing.T) {
+	// Real time: it runs in a child process with its own mounts.
 	if !runInMountNamespace(t) {
 		return
 	}
@@ -119,6 +120,7 @@ func TestFullDisk(t *testing.T) {
 
 // Whichever disks fill first, consumers can drain the queue, and producers can then send again.
 func TestConsumersDrainDisksOfAnySize(t *testing.T) {
+	// Real time: it runs in a child process with its own mounts.
 	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	randomMiB := func() int { return 32 + 16*rng.IntN(3) }
 	for name, mebibytes := range map[string][]int{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/nodetest"
 	"baton/store"
@@ -94,32 +95,34 @@ func restartWithBatch(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first
 func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{})
-	orders := c.Traffic("orders")
-	orders.Send(5)
-	_, at := restartWithBatch(t, c, futureBatch())
-	leader := awaitHalted(c, at)
-	require.Contains(t, leader.Reason, "must be upgraded: a newer version wrote the batch")
-	able := c.Followers(leader.Node)[1]
-	c.Stop(able)
-	s, err := store.Open(store.Config{Dir: c.NodeConfig(able).DataDir})
-	require.NoError(t, err)
-	h := leader.Halt.Skip()
-	s.Index().Skip(index.Skipped{Skip: record.Skip{
-		Position: record.Position(h.Position),
-		Epoch:    record.Epoch(h.Epoch),
-		BodyCRC:  h.Checksum,
-	}})
-	require.NoError(t, s.Close())
-	c.StartNodes(able)
-	c.Until("who can apply the log serves", func() string {
-		if st := c.Status(able); st.State != adminapi.StateServing {
-			return able + " is " + st.Role + ", " + st.State
-		}
-		return ""
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{})
+		orders := c.Traffic("orders")
+		orders.Send(5)
+		_, at := restartWithBatch(t, c, futureBatch())
+		leader := awaitHalted(c, at)
+		require.Contains(t, leader.Reason, "must be upgraded: a newer version wrote the batch")
+		able := c.Followers(leader.Node)[1]
+		c.Stop(able)
+		s, err := store.Open(store.Config{Dir: c.NodeConfig(able).DataDir})
+		require.NoError(t, err)
+		h := leader.Halt.Skip()
+		s.Index().Skip(index.Skipped{Skip: record.Skip{
+			Position: record.Position(h.Position),
+			Epoch:    record.Epoch(h.Epoch),
+			BodyCRC:  h.Checksum,
+		}})
+		require.NoError(t, s.Close())
+		c.StartNodes(able)
+		c.Until("who can apply the log serves", func() string {
+			if st := c.Status(able); st.State != adminapi.StateServing {
+				return able + " is " + st.Role + ", " + st.State
+			}
+			return ""
+		})
+		orders.Send(5)
+		require.NotNil(t, c.Status(leader.Node).Halt, "the others follow")
 	})
-	orders.Send(5)
-	require.NotNil(t, c.Status(leader.Node).Halt, "the others follow")
 }
 
 // No node can apply the log. The nodes remain members across restarts, and an operator skips the
@@ -127,47 +130,49 @@ func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 func TestSkipUnappliableBatch(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{})
-	orders := c.Traffic("orders")
-	orders.Send(50)
-	first, at := restartWithBatch(t, c, malformedBatch())
-	awaitHalted(c, at)
-	c.StopAll()
-	c.StartNodes(c.IDs()...)
-	leader := awaitHalted(c, at)
-	h := leader.Halt
-	require.Equal(t, 2, h.Records)
-	require.Equal(t, []string{"ack", "enqueue"}, []string{h.Contents[0].Type, h.Contents[1].Type})
-	require.Equal(t, []string{"late", "ID-never"}, []string{h.Contents[1].Queue, h.Contents[1].ID})
-	require.Contains(t, leader.Reason, "cannot serve clients until the batch is skipped")
-	require.Contains(t, leader.Reason, "baton cluster skip-batch --zk "+c.NodeConfig(first).ZK[0]+" --position ")
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{})
+		orders := c.Traffic("orders")
+		orders.Send(50)
+		first, at := restartWithBatch(t, c, malformedBatch())
+		awaitHalted(c, at)
+		c.StopAll()
+		c.StartNodes(c.IDs()...)
+		leader := awaitHalted(c, at)
+		h := leader.Halt
+		require.Equal(t, 2, h.Records)
+		require.Equal(t, []string{"ack", "enqueue"}, []string{h.Contents[0].Type, h.Contents[1].Type})
+		require.Equal(t, []string{"late", "ID-never"}, []string{h.Contents[1].Queue, h.Contents[1].ID})
+		require.Contains(t, leader.Reason, "cannot serve clients until the batch is skipped")
+		require.Contains(t, leader.Reason, "baton cluster skip-batch --zk "+c.NodeConfig(first).ZK[0]+" --position ")
 
-	other := c.Followers(leader.Node)[0]
-	require.ErrorContains(t, adminOf(c, other).Skip(c.RequestContext(), h.Skip()), "send the request to the leader")
-	wrong := h.Skip()
-	wrong.Checksum++
-	require.ErrorContains(t, adminOf(c, leader.Node).Skip(c.RequestContext(), wrong), "no batch to skip at position")
-	require.NoError(t, adminOf(c, leader.Node).Skip(c.RequestContext(), h.Skip()))
+		other := c.Followers(leader.Node)[0]
+		require.ErrorContains(t, adminOf(c, other).Skip(c.RequestContext(), h.Skip()), "send the request to the leader")
+		wrong := h.Skip()
+		wrong.Checksum++
+		require.ErrorContains(t, adminOf(c, leader.Node).Skip(c.RequestContext(), wrong), "no batch to skip at position")
+		require.NoError(t, adminOf(c, leader.Node).Skip(c.RequestContext(), h.Skip()))
 
-	c.Healthy()
-	require.Eventually(t, func() bool {
-		return c.Status(leader.Node).Halt == nil
-	}, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
-	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(c.RequestContext(), h.Skip()), "is not halted")
-	orders.Send(10)
-	same := func() {
-		t.Helper()
-		c.Converged()
-		for _, id := range c.IDs() {
-			require.EqualValues(t, 60, c.Queue(id, "orders").Depth, "%s: the acknowledgement is dropped as well", id)
-			require.Zero(t, c.Queue(id, "late").Depth, id)
+		c.Healthy()
+		require.Eventually(t, func() bool {
+			return c.Status(leader.Node).Halt == nil
+		}, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
+		require.ErrorContains(t, adminOf(c, c.Leader()).Skip(c.RequestContext(), h.Skip()), "is not halted")
+		orders.Send(10)
+		same := func() {
+			t.Helper()
+			c.Converged()
+			for _, id := range c.IDs() {
+				require.EqualValues(t, 60, c.Queue(id, "orders").Depth, "%s: the acknowledgement is dropped as well", id)
+				require.Zero(t, c.Queue(id, "late").Depth, id)
+			}
 		}
-	}
-	same()
-	c.StopAll()
-	c.Remove(first, "index")
-	c.Wipe(other)
-	c.StartNodes(c.IDs()...)
-	same()
-	orders.ExactlyOnce()
+		same()
+		c.StopAll()
+		c.Remove(first, "index")
+		c.Wipe(other)
+		c.StartNodes(c.IDs()...)
+		same()
+		orders.ExactlyOnce()
+	})
 }

@@ -4,21 +4,24 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/demo/tcpproxy"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/zkclient/devserver"
+	"baton/zkclient/resolver"
 	"baton/zkclient/zktest"
 )
 
-// WaitTimeout is the timeout of every wait in a test. It is long because the machine may be busy.
+// WaitTimeout is the timeout of every wait in a test. It is long because a few tests run in real time.
 // Tests of timing guarantees use their own limits.
 const WaitTimeout = 3 * time.Minute
 
@@ -26,6 +29,10 @@ const WaitTimeout = 3 * time.Minute
 // does not cause elections in unrelated tests. Followers detect a stopped leader without waiting
 // for it.
 const ElectionTimeout = 5 * time.Second
+
+// latency is the one-way delay of the in-memory network. Without it, a producer that never pauses would stop
+// the virtual clock.
+const latency = 5 * time.Millisecond
 
 // Config configures a test cluster. The zero value is a cluster of three nodes.
 type Config struct {
@@ -43,14 +50,15 @@ type Config struct {
 // Cluster is a cluster of in-process nodes. Its methods can fail the test, so call them from the
 // test's goroutine.
 type Cluster struct {
-	t     testing.TB
-	cfg   Config
-	dir   string
-	zk    *devserver.Server // nil while stopped, or if ZooKeeper is external
-	zkAt  string
-	log   *recorder
-	nodes map[string]*member
-	links map[[2]string]*tcpproxy.Proxy // keyed by dialing node and target node
+	t       testing.TB
+	cfg     Config
+	dir     string
+	network resolver.Network
+	zk      *devserver.Server // nil while stopped, or if ZooKeeper is external
+	zkAt    string
+	log     *recorder
+	nodes   map[string]*member
+	links   map[[2]string]*tcpproxy.Proxy // keyed by dialing node and target node
 
 	basePort, ports int // first reserved port, and the number of ports in use
 }
@@ -73,9 +81,13 @@ func New(t testing.TB, cfg Config) *Cluster {
 		t:        t,
 		cfg:      cfg,
 		dir:      t.TempDir(),
+		network:  memnet.For(t),
 		log:      &recorder{},
 		nodes:    map[string]*member{},
 		basePort: batontest.ReservePorts(t, portsMax),
+	}
+	if _, inMemory := c.network.(*memnet.Host); inMemory {
+		memnet.NetworkOf(t).SetLink("127.0.0.1", "127.0.0.1", memnet.Link{Latency: latency})
 	}
 	t.Cleanup(c.close)
 	if len(cfg.ZooKeeper) == 0 {
@@ -103,7 +115,7 @@ func (c *Cluster) createLinks() {
 			if from == to {
 				continue
 			}
-			p, err := tcpproxy.New(tcpproxy.Config{Name: from + "->" + to, Target: c.nodes[to].repl})
+			p, err := tcpproxy.New(tcpproxy.Config{Name: from + "->" + to, Target: c.nodes[to].repl, Network: c.network})
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -143,6 +155,7 @@ func (c *Cluster) StartZooKeeper() {
 	c.t.Helper()
 	cfg := devserver.Config{
 		Listen:            c.zkAt,
+		Network:           c.network,
 		MinSessionTimeout: zktest.MinSessionTimeout,
 		MaxSessionTimeout: zktest.MaxSessionTimeout,
 	}
@@ -173,6 +186,7 @@ func (c *Cluster) NodeConfig(id string) node.Config {
 		DataDir:  m.dir,
 		Replicas: c.cfg.Nodes,
 		ZK:       c.cfg.ZooKeeper,
+		Network:  c.network,
 		Listen: listener.Addresses{
 			listener.STOMP:    m.stomp,
 			listener.OpenWire: listener.None,
@@ -358,6 +372,14 @@ func (c *Cluster) allocatePort() int {
 }
 
 func loopbackAddress(port int) string { return batontest.Loopback(port) }
+
+// HTTP returns a client for admin ports on the cluster's network. It sets cfg.Network.
+func (c *Cluster) HTTP(cfg adminapi.HTTPConfig) *http.Client {
+	cfg.Network = c.network
+	client := adminapi.NewHTTPClient(cfg)
+	c.t.Cleanup(client.CloseIdleConnections)
+	return client
+}
 
 // Reload asks a node to reload its certificate and user files.
 func (c *Cluster) Reload(id string) {

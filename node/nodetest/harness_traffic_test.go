@@ -44,7 +44,7 @@ func (t *Traffic) Padded(n int) *Traffic {
 // client.
 func (c *Cluster) Client(edit func(*client.Config)) *client.Client {
 	c.t.Helper()
-	cfg := client.Config{MaxReconnectDelay: 20 * time.Millisecond}
+	cfg := client.Config{Dial: c.network.Dial, MaxReconnectDelay: 20 * time.Millisecond}
 	for _, id := range c.IDs() {
 		cfg.Addresses = append(cfg.Addresses, c.Stomp(id))
 	}

@@ -71,6 +71,7 @@ func withHostName(label, address string) string {
 // The nodes start before ZooKeeper's name exists. Failover then works without a name server,
 // although no node has dialed the new leader before.
 func TestFailoverWithoutDNS(t *testing.T) {
+	// Real time: the in-memory network has no host names.
 	c := nodetest.New(t, nodetest.Config{
 		Links: true,
 		Edit: func(cfg *node.Config) {

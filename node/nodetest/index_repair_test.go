@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -42,53 +43,55 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			disks := map[string]*vfstest.Faults{}
-			for _, id := range []string{"n1", "n2", "n3"} {
-				disks[id] = vfstest.NewFaults(vfs.OS{})
-			}
-			c := nodetest.Start(t, nodetest.Config{
-				Nodes: tc.nodes,
-				Edit: func(cfg *node.Config) {
-					cfg.FS = disks[cfg.ID]
-					if tc.scrubber {
-						cfg.ScrubRate = 1 << 30
-						cfg.ScrubInterval = 10 * time.Millisecond
-					}
-				},
+			memnet.Test(t, func(t *testing.T) {
+				disks := map[string]*vfstest.Faults{}
+				for _, id := range []string{"n1", "n2", "n3"} {
+					disks[id] = vfstest.NewFaults(vfs.OS{})
+				}
+				c := nodetest.Start(t, nodetest.Config{
+					Nodes: tc.nodes,
+					Edit: func(cfg *node.Config) {
+						cfg.FS = disks[cfg.ID]
+						if tc.scrubber {
+							cfg.ScrubRate = 1 << 30
+							cfg.ScrubInterval = 10 * time.Millisecond
+						}
+					},
+				})
+				orders := c.Traffic("orders")
+				stop := orders.Produce(32)
+				orders.AwaitReceipts(4000) // enough for several blocks of a table
+				stop()
+				stopConverged(c)
+				c.StartNodes(c.IDs()...) // turns the journal into a table
+				leader := c.Healthy()
+				epoch := c.Status(leader).Epoch
+
+				resume := make(chan struct{})
+				release := sync.OnceFunc(func() { close(resume) })
+				defer release()
+				tc.fault.Match = readsTable
+				for _, disk := range disks {
+					disk.Set(tc.fault, vfstest.Rule{Match: wipesIndex, Before: func(vfs.Op) { <-resume }})
+				}
+				victims := c.IDs()
+				if !tc.scrubber {
+					victims = []string{leader}
+					_, _ = adminOf(c, leader).Browse(t.Context(), "orders", adminapi.Browse{Text: "in no message"})
+				}
+				for _, id := range victims {
+					require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "rebuilding the index")
+				}
+				health := findHealth(c)
+				require.False(t, health.Condition.Serves())
+				require.Contains(t, health.Reason, "rebuilds its corrupt index")
+				require.Equal(t, problem.CorruptIndex, health.Problems[0].Kind)
+
+				release()
+				orders.ExactlyOnce()
+				require.Equal(t, epoch, c.Status(c.Healthy()).Epoch)
+				c.Until("the status is healthy", func() string { return findHealth(c).Reason })
 			})
-			orders := c.Traffic("orders")
-			stop := orders.Produce(32)
-			orders.AwaitReceipts(4000) // enough for several blocks of a table
-			stop()
-			stopConverged(c)
-			c.StartNodes(c.IDs()...) // turns the journal into a table
-			leader := c.Healthy()
-			epoch := c.Status(leader).Epoch
-
-			resume := make(chan struct{})
-			release := sync.OnceFunc(func() { close(resume) })
-			defer release()
-			tc.fault.Match = readsTable
-			for _, disk := range disks {
-				disk.Set(tc.fault, vfstest.Rule{Match: wipesIndex, Before: func(vfs.Op) { <-resume }})
-			}
-			victims := c.IDs()
-			if !tc.scrubber {
-				victims = []string{leader}
-				_, _ = adminOf(c, leader).Browse(t.Context(), "orders", adminapi.Browse{Text: "in no message"})
-			}
-			for _, id := range victims {
-				require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "rebuilding the index")
-			}
-			health := findHealth(c)
-			require.False(t, health.Condition.Serves())
-			require.Contains(t, health.Reason, "rebuilds its corrupt index")
-			require.Equal(t, problem.CorruptIndex, health.Problems[0].Kind)
-
-			release()
-			orders.ExactlyOnce()
-			require.Equal(t, epoch, c.Status(c.Healthy()).Epoch)
-			c.Until("the status is healthy", func() string { return findHealth(c).Reason })
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
 	"baton/node/nodetest"
@@ -26,7 +27,7 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 		{"1 to 3 nodes, existing member restarts first", 1, 3, false},
 		{"3 to 5 nodes, new nodes start first", 3, 5, true},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		memnet.Run(t, c.name, func(t *testing.T) {
 			cl := nodetest.New(t, nodetest.Config{Nodes: c.to})
 			old := cl.IDs()[:c.from]
 			fresh := cl.IDs()[c.from:]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/client"
@@ -80,38 +81,40 @@ func awaitLogBelow(c *nodetest.Cluster, max int64) {
 func TestRetentionTrimsLog(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
-	const deep = 40 * segment
-	fillLog(t, c, "orders", deep)
-	before := map[string]uint64{}
-	c.Until("the data directories are as large as what is in them", func() string {
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
+		const deep = 40 * segment
+		fillLog(t, c, "orders", deep)
+		before := map[string]uint64{}
+		c.Until("the data directories are as large as what is in them", func() string {
+			for _, id := range c.IDs() {
+				before[id] = c.Status(id).Process.StoreBytes
+				if before[id] < deep {
+					return fmt.Sprintf("%s says %d bytes", id, before[id])
+				}
+			}
+			return ""
+		})
+		fillAndConsume(t, c, "orders", 2*segment)
+		awaitLogBelow(c, 4*segment) // a follower keeps two
+		c.Until("the data directories are small again", func() string {
+			for _, id := range c.IDs() {
+				if n := c.Status(id).Process.StoreBytes; n > before[id]/3 {
+					return fmt.Sprintf("%s says %d bytes, it was %d", id, n, before[id])
+				}
+			}
+			return ""
+		})
 		for _, id := range c.IDs() {
-			before[id] = c.Status(id).Process.StoreBytes
-			if before[id] < deep {
-				return fmt.Sprintf("%s says %d bytes", id, before[id])
+			p := c.Status(id).Positions
+			require.LessOrEqual(t, p.Start, p.Checkpoint, id)
+			require.LessOrEqual(t, p.Checkpoint, p.Applied, id)
+			for _, e := range c.Events(id) {
+				require.NotContains(t, e.Text, "segment", "routine retention is logged, but is not an event")
 			}
 		}
-		return ""
+		c.Converged()
 	})
-	fillAndConsume(t, c, "orders", 2*segment)
-	awaitLogBelow(c, 4*segment) // a follower keeps two
-	c.Until("the data directories are small again", func() string {
-		for _, id := range c.IDs() {
-			if n := c.Status(id).Process.StoreBytes; n > before[id]/3 {
-				return fmt.Sprintf("%s says %d bytes, it was %d", id, n, before[id])
-			}
-		}
-		return ""
-	})
-	for _, id := range c.IDs() {
-		p := c.Status(id).Positions
-		require.LessOrEqual(t, p.Start, p.Checkpoint, id)
-		require.LessOrEqual(t, p.Checkpoint, p.Applied, id)
-		for _, e := range c.Events(id) {
-			require.NotContains(t, e.Text, "segment", "routine retention is logged, but is not an event")
-		}
-	}
-	c.Converged()
 }
 
 // An unread queue that fills whole segments is compacted once it retains several times its own
@@ -119,51 +122,54 @@ func TestRetentionTrimsLog(t *testing.T) {
 func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
-	const stuck = 4 * segment
-	fillLog(t, c, "stuck", stuck)
-	c.Converged() // a message is committed a moment before it is in the index
-	n := c.Queue(c.Leader(), "stuck").Depth
-	fillAndConsume(t, c, "busy", 80*segment)
-	awaitLogBelow(c, 4*segment+5*stuck+3*segment)
-	c.Converged()
-	for _, id := range c.IDs() {
-		require.Equal(t, n, c.Queue(id, "stuck").Depth, id)
-	}
-	fillAndConsume(t, c, "stuck", segment)
-	awaitLogBelow(c, 8*segment) // segments: 4 below the compaction threshold, 2 for followers, 2 partial
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
+		const stuck = 4 * segment
+		fillLog(t, c, "stuck", stuck)
+		c.Converged() // a message is committed a moment before it is in the index
+		n := c.Queue(c.Leader(), "stuck").Depth
+		fillAndConsume(t, c, "busy", 80*segment)
+		awaitLogBelow(c, 4*segment+5*stuck+3*segment)
+		c.Converged()
+		for _, id := range c.IDs() {
+			require.Equal(t, n, c.Queue(id, "stuck").Depth, id)
+		}
+		fillAndConsume(t, c, "stuck", segment)
+		awaitLogBelow(c, 8*segment) // segments: 4 below the compaction threshold, 2 for followers, 2 partial
+	})
 }
 
 // One unread message does not prevent retention. It survives failovers and index rebuilds.
 func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
-	stuck := c.Traffic("stuck")
-	stuck.Send(1)
-	passed := int64(0)
-	for range 4 {
-		fillAndConsume(t, c, "busy", 12*segment)
-		passed += 12 * segment
-		awaitLogBelow(c, 8*segment) // segments: 4 before compaction, 2 for followers, 2 partial
-	}
-	require.EqualValues(t, 1, c.Queue(c.Leader(), "stuck").Depth)
-	t.Logf("%d bytes passed", passed)
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
+		stuck := c.Traffic("stuck")
+		stuck.Send(1)
+		passed := int64(0)
+		for range 4 {
+			fillAndConsume(t, c, "busy", 12*segment)
+			passed += 12 * segment
+			awaitLogBelow(c, 8*segment) // segments: 4 before compaction, 2 for followers, 2 partial
+		}
+		require.EqualValues(t, 1, c.Queue(c.Leader(), "stuck").Depth)
+		t.Logf("%d bytes passed", passed)
 
-	t.Run("the leader fails", func(t *testing.T) {
+		// The leader fails.
 		leader := c.Leader()
 		c.Stop(leader)
 		require.NotEqual(t, leader, c.Leader())
 		fillAndConsume(t, c, "busy", 2*segment)
 		c.StartNodes(leader)
 		c.Converged()
-	})
-	t.Run("the index is rebuilt from the remaining log", func(t *testing.T) {
+
+		// The index is rebuilt from the remaining log.
 		follower := c.Followers(c.Healthy())[0]
 		c.Stop(follower)
 		c.Remove(follower, "index")
 		c.StartNodes(follower)
-		leader := c.Healthy()
+		leader = c.Healthy()
 		c.Converged()
 		require.NotZero(t, c.Status(follower).Positions.Start)
 		for _, q := range []string{"stuck", "busy"} {
@@ -171,11 +177,11 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 			require.Equal(t, of, withoutConsumers(c.Queue(follower, q), of), q)
 		}
 		require.NoError(t, c.Transfer(leader, follower))
+		stuck.ExactlyOnce()
+		fillAndConsume(t, c, "busy", 8*segment)
+		awaitLogBelow(c, 8*segment)
+		c.Converged()
 	})
-	stuck.ExactlyOnce()
-	fillAndConsume(t, c, "busy", 8*segment)
-	awaitLogBelow(c, 8*segment)
-	c.Converged()
 }
 
 // withoutConsumers copies from leader the figures that a follower cannot know.
@@ -190,52 +196,56 @@ func withoutConsumers(follower, leader adminapi.Queue) adminapi.Queue {
 // The leader retains the log for an absent member up to the limit, and trims it beyond that.
 func TestLeaderRetainsLogForLaggingMember(t *testing.T) {
 	t.Parallel()
-	const retain = 20 * segment
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		fastRetention(cfg)
-		cfg.RetainBytes = retain
-	}})
-	away := c.Followers(c.Healthy())[0]
-	fillAndConsume(t, c, "q", 4*segment)
-	awaitLogBelow(c, 4*segment)
-	c.Stop(away)
-	fillAndConsume(t, c, "q", 10*segment)
-	require.Greater(t, logBytes(c.Status(c.Leader())), int64(9*segment), "kept for the one that is away")
-	c.StartNodes(away)
-	c.Converged()
-	awaitLogBelow(c, 4*segment)
+	memnet.Test(t, func(t *testing.T) {
+		const retain = 20 * segment
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+			fastRetention(cfg)
+			cfg.RetainBytes = retain
+		}})
+		away := c.Followers(c.Healthy())[0]
+		fillAndConsume(t, c, "q", 4*segment)
+		awaitLogBelow(c, 4*segment)
+		c.Stop(away)
+		fillAndConsume(t, c, "q", 10*segment)
+		require.Greater(t, logBytes(c.Status(c.Leader())), int64(9*segment), "kept for the one that is away")
+		c.StartNodes(away)
+		c.Converged()
+		awaitLogBelow(c, 4*segment)
 
-	c.Stop(away)
-	fillAndConsume(t, c, "q", 30*segment)
-	awaitLogBelow(c, retain+4*segment)
-	c.StartNodes(away)
-	c.AwaitEvent(away, adminapi.KindSnapshotFinished, nil)
-	c.Converged()
-	awaitLogBelow(c, retain+4*segment)
+		c.Stop(away)
+		fillAndConsume(t, c, "q", 30*segment)
+		awaitLogBelow(c, retain+4*segment)
+		c.StartNodes(away)
+		c.AwaitEvent(away, adminapi.KindSnapshotFinished, nil)
+		c.Converged()
+		awaitLogBelow(c, retain+4*segment)
+	})
 }
 
 // A follower's small disk is full of messages that have since been consumed. It recovers by
 // deleting its obsolete log to make space for the leader's snapshot.
 func TestFollowerDeletesObsoleteLogForSnapshot(t *testing.T) {
 	skipUnlessLong(t)
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		fastRetention(cfg)
-		cfg.RetainBytes = segment
-		if cfg.ID == "n3" {
-			cfg.FS = vfstest.NewDisk(vfs.OS{}, 40*segment)
-			cfg.Weight = -1
-		}
-	}})
-	require.NotEqual(t, "n3", c.Healthy())
-	fillLog(t, c, "orders", 80*segment)
-	c.Until("its disk is full", func() string {
-		if s := c.Status("n3"); !contains(s.Reason, "the disk of n3 is full") {
-			return s.State + ": " + s.Reason
-		}
-		return ""
+	memnet.Test(t, func(t *testing.T) {
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+			fastRetention(cfg)
+			cfg.RetainBytes = segment
+			if cfg.ID == "n3" {
+				cfg.FS = vfstest.NewDisk(vfs.OS{}, 40*segment)
+				cfg.Weight = -1
+			}
+		}})
+		require.NotEqual(t, "n3", c.Healthy())
+		fillLog(t, c, "orders", 80*segment)
+		c.Until("its disk is full", func() string {
+			if s := c.Status("n3"); !contains(s.Reason, "the disk of n3 is full") {
+				return s.State + ": " + s.Reason
+			}
+			return ""
+		})
+		fillAndConsume(t, c, "orders", segment)
+		c.Healthy()
+		c.Converged()
+		awaitLogBelow(c, 20*segment)
 	})
-	fillAndConsume(t, c, "orders", segment)
-	c.Healthy()
-	c.Converged()
-	awaitLogBelow(c, 20*segment)
 }

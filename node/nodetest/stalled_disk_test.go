@@ -3,7 +3,6 @@ package nodetest_test
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/listener"
@@ -70,6 +70,7 @@ func anything(vfs.Op) bool   { return true }         // like an unreachable file
 // A leader with a stalled disk disconnects its clients, whichever goroutines are blocked, and
 // another node serves. Its status reports the stall. It rejoins when the disk recovers.
 func TestLeaderWithStalledDiskResigns(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{
 		"fsync hangs":              syncs,
@@ -87,7 +88,7 @@ func TestLeaderWithStalledDiskResigns(t *testing.T) {
 			idle := dialLeader(t, c)
 			release := d.stall(old, keeps)
 			defer release()
-			awaitClientPortClosed(c, old)
+			awaitClientPortClosed(t, c, old)
 			requireDisconnected(t, idle)
 			awaitNewLeader(c, old)
 			orders.AwaitReceipts(50)
@@ -109,9 +110,9 @@ func requireDisconnected(t *testing.T, conn *stomptest.Conn) {
 
 // awaitClientPortClosed waits until a node with a stalled disk has closed its client port and
 // reports the reason.
-func awaitClientPortClosed(c *nodetest.Cluster, id string) {
+func awaitClientPortClosed(t *testing.T, c *nodetest.Cluster, id string) {
 	c.Until(id+" lets go", func() string {
-		if nc, err := net.Dial("tcp", c.Stomp(id)); err == nil {
+		if nc, err := memnet.Dial(t, c.Stomp(id)); err == nil {
 			nc.Close()
 			return "it takes clients"
 		}
@@ -125,6 +126,7 @@ func awaitClientPortClosed(c *nodetest.Cluster, id string) {
 // With only one follower, the leader keeps leading, because no other quorum exists. Its status
 // reports the stall.
 func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{
 		"fsync hangs":              syncs,
@@ -132,7 +134,7 @@ func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 		"all disk operations hang": anything,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // every step waits for a timeout
+			t.Parallel()
 			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 			leader := c.Healthy()
@@ -165,6 +167,7 @@ func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 // A node with a stalled disk can be stopped. It closes its ports and reports why it could not close
 // its store.
 func TestStopWithStalledDisk(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	t.Parallel()
 	var d stallableDisks
@@ -176,10 +179,10 @@ func TestStopWithStalledDisk(t *testing.T) {
 	release := d.stall(old, anything)
 	defer release()
 	admin := c.Status(old).Addresses[listener.Admin]
-	awaitClientPortClosed(c, old)
+	awaitClientPortClosed(t, c, old)
 	c.Shutdown(old)
 	require.ErrorContains(t, c.Ended(old), old+" stopped without closing its store")
-	_, err := net.Dial("tcp", admin)
+	_, err := memnet.Dial(t, admin)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 	orders.AwaitReceipts(20)
 
@@ -203,19 +206,21 @@ func TestStopWithStalledDisk(t *testing.T) {
 func TestStartWithStalledDisk(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	var d stallableDisks
-	c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: d.edit})
-	release := d.stall("n1", anything)
-	defer release()
-	said := make(chan struct{}, 100)
-	cfg := c.NodeConfig("n1")
-	cfg.Logger = slog.New(diskWaitHandler{cfg.Logger.Handler(), said})
-	go func() {
-		<-said
-		release()
-	}()
-	c.StartAs("n1", cfg)
-	c.Healthy()
+	memnet.Test(t, func(t *testing.T) {
+		var d stallableDisks
+		c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: d.edit})
+		release := d.stall("n1", anything)
+		defer release()
+		said := make(chan struct{}, 100)
+		cfg := c.NodeConfig("n1")
+		cfg.Logger = slog.New(diskWaitHandler{cfg.Logger.Handler(), said})
+		go func() {
+			<-said
+			release()
+		}()
+		c.StartAs("n1", cfg)
+		c.Healthy()
+	})
 }
 
 // diskWaitHandler is a log handler that signals when a node waits for its disk.

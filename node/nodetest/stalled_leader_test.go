@@ -68,6 +68,7 @@ func awaitStallReport(t *testing.T, c *nodetest.Cluster, leader string, atLeast 
 }
 
 func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	t.Parallel()
 	c, old, release := startWithStuckLeader(t)
@@ -86,6 +87,7 @@ func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
 }
 
 func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
+	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	t.Parallel()
 	c, leader, release := startWithStuckLeader(t)
@@ -104,6 +106,7 @@ func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
 //
 // The test is not parallel, because the copies of this message would cause timeouts in the clusters of other tests.
 func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
+	// Real time: the slow disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	const electionTimeout = 2 * time.Second
 	const size = 50e6
@@ -116,7 +119,7 @@ func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 		cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 			slow := slowNode.Load()
 			if slow != nil && *slow == id && op.Kind == vfs.OpWrite && op.Length > 1<<20 {
-				<-time.After(time.Duration(float64(3*electionTimeout) * float64(op.Length) / size)) // real time: the slow disk is the fault
+				<-time.After(time.Duration(float64(3*electionTimeout) * float64(op.Length) / size))
 			}
 			return nil
 		})

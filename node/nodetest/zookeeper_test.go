@@ -10,6 +10,7 @@ import (
 )
 
 func TestClusterOnRealZooKeeper(t *testing.T) {
+	// Real time: ZooKeeper runs in another process.
 	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{ZooKeeper: []string{ensembletest.Standalone(t)}})
 	orders := c.Traffic("orders")
