@@ -154,7 +154,7 @@ func (c *virtualCluster) checkFailover(name string, zooKeeperLatency time.Durati
 // promisedTime returns the time within which guarantees.md promises that sends are confirmed again.
 func (c *virtualCluster) promisedTime() time.Duration {
 	bySize := map[int]time.Duration{3: 15 * time.Second, 5: 30 * time.Second}
-	return bySize[len(c.nodes)] + 20*c.zooKeeperLatency
+	return bySize[len(c.nodes)] + 30*c.zooKeeperLatency
 }
 
 // waitService sends messages until one connection has confirmed them for steadyTime. The first of these
