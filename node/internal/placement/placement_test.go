@@ -1,7 +1,13 @@
 package placement
 
 import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -23,4 +29,47 @@ func TestTargetIsHealthyInSyncAndOnAnotherMachine(t *testing.T) {
 		snap.Members = append(snap.Members, group.Member{Data: d})
 	}
 	require.Equal(t, "good", p.followerOnOtherMachine(snap))
+}
+
+// The four-letter commands use the operating system's network, so the server runs outside the bubble.
+func TestNewLeaderServesBeforeItTransfers(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	go func() {
+		for {
+			conn, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			_, _ = io.CopyN(io.Discard, conn, int64(len("srvr")))
+			_, _ = io.WriteString(conn, "Mode: leader\n")
+			conn.Close()
+		}
+	}()
+
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		promoted := time.Now().Add(time.Minute)
+		follower := group.Member{Data: group.MemberData{Node: "n2", Machine: "there"}}
+		var served time.Duration
+		Placer{
+			ZooKeeper:  []string{ln.Addr().String()},
+			Machine:    "here",
+			AfterStall: func() bool { return false },
+			Snapshot: func() group.Snapshot {
+				return group.Snapshot{Connected: true, Reads: 1, Cluster: &group.ClusterData{}, Members: []group.Member{follower}}
+			},
+			IsServing: func() bool { return time.Now().After(promoted) },
+			InSync:    func() []string { return []string{"n2"} },
+			Transfer: func(context.Context, string) error {
+				served = time.Since(promoted)
+				cancel()
+				return nil
+			},
+			Logger: slog.New(slog.DiscardHandler),
+		}.Run(ctx)
+		require.GreaterOrEqual(t, served, 10*time.Second)
+	})
 }
