@@ -16,6 +16,7 @@ func TestAdvisoryFrame(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		_, address := startServer(t, log, func(c *config) {
+			c.Broker.Close()
 			c.Broker = log.Broker(t, func(c *broker.Config) {
 				c.Origin = advisory.Origin{Name: "amq", ID: "id", URL: "stomp://n1:61613"}
 			})

@@ -186,6 +186,7 @@ func TestAudit(t *testing.T) {
 		log := brokertest.NewLog()
 		var changes []string
 		_, address := startServer(t, log, u.serve, func(c *config) {
+			c.Broker.Close()
 			c.Broker = log.Broker(t, func(c *broker.Config) {
 				c.OnChange = func(x adminapi.AuditEntry) {
 					require.NotEmpty(t, x.Remote)
@@ -392,6 +393,7 @@ func TestDurableSubscriptionOfRemovedUserIsTakenOver(t *testing.T) {
 		var address string
 		startLeader := func() {
 			_, address = startServer(t, log, u.serve, func(c *config) {
+				c.Broker.Close()
 				c.Broker = log.Broker(t, func(c *broker.Config) {
 					c.OnChange = func(x adminapi.AuditEntry) { audited <- x.User + " " + x.Action + " " + x.Details }
 				})

@@ -13,6 +13,7 @@ import (
 func startWithSlowPolicy(t *testing.T, slow policy.SlowSubscriber) (address string) {
 	log := brokertest.NewLog()
 	_, address = startServer(t, log, func(c *config) {
+		c.Broker.Close()
 		c.Broker = log.Broker(t, func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.SlowSubscriber = slow })
 		})
