@@ -376,7 +376,8 @@ func (c *virtualCluster) waitRepaired() {
 			return
 		}
 		if time.Since(began) > recoveryTimeout {
-			c.t.Fatalf("the cluster has not recovered within %v: %s; unrepaired storage faults: %s", recoveryTimeout, health.Problem, c.budget)
+			c.t.Fatalf("the cluster has not recovered within %v: %s; unrepaired storage faults: %s",
+				recoveryTimeout, health.Problem, c.budget)
 		}
 	}
 }

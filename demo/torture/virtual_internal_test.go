@@ -207,7 +207,8 @@ func (c *virtualCluster) drain(w *workers) {
 	defer cancel()
 	w.startDrain(ctx)
 	hasBacklog := func(n *virtualNode) bool {
-		return slices.ContainsFunc(n.process.Load().node.Queues(), func(q adminapi.Queue) bool { return q.Depth > 0 && q.Name != fillerQueue })
+		queues := n.process.Load().node.Queues()
+		return slices.ContainsFunc(queues, func(q adminapi.Queue) bool { return q.Depth > 0 && q.Name != fillerQueue })
 	}
 	for began := time.Now(); time.Since(began) < drainTimeout; {
 		c.runUntil(time.Now().Add(quietTime))

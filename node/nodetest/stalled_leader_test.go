@@ -119,7 +119,7 @@ func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 		cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 			slow := slowNode.Load()
 			if slow != nil && *slow == id && op.Kind == vfs.OpWrite && op.Length > 1<<20 {
-				<-time.After(time.Duration(float64(3*electionTimeout) * float64(op.Length) / size))
+				<-time.After(time.Duration(float64(3*electionTimeout) * float64(op.Length) / size)) // real time: the slow disk is the fault
 			}
 			return nil
 		})
