@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -29,6 +28,7 @@ func findHealth(c *nodetest.Cluster) problem.Health {
 
 // The index of every node fails to read. Each node rebuilds its index and keeps its role.
 func TestIndexReadErrorStartsRebuild(t *testing.T) {
+	// Real time: the blocked disk holds a mutex, and a wait for it stops a virtual clock.
 	skipUnlessLong(t)
 	readsTable := func(op vfs.Op) bool { return op.Kind == vfs.OpRead && filepath.Ext(op.Name) == ".ldb" }
 	wipesIndex := func(op vfs.Op) bool { return op.Kind == vfs.OpRemove && filepath.Base(op.Name) == "CURRENT" }
@@ -43,55 +43,53 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			memnet.Test(t, func(t *testing.T) {
-				disks := map[string]*vfstest.Faults{}
-				for _, id := range []string{"n1", "n2", "n3"} {
-					disks[id] = vfstest.NewFaults(vfs.OS{})
-				}
-				c := nodetest.Start(t, nodetest.Config{
-					Nodes: tc.nodes,
-					Edit: func(cfg *node.Config) {
-						cfg.FS = disks[cfg.ID]
-						if tc.scrubber {
-							cfg.ScrubRate = 1 << 30
-							cfg.ScrubInterval = 10 * time.Millisecond
-						}
-					},
-				})
-				orders := c.Traffic("orders")
-				stop := orders.Produce(32)
-				orders.AwaitReceipts(4000) // enough for several blocks of a table
-				stop()
-				stopConverged(c)
-				c.StartNodes(c.IDs()...) // turns the journal into a table
-				leader := c.Healthy()
-				epoch := c.Status(leader).Epoch
-
-				resume := make(chan struct{})
-				release := sync.OnceFunc(func() { close(resume) })
-				defer release()
-				tc.fault.Match = readsTable
-				for _, disk := range disks {
-					disk.Set(tc.fault, vfstest.Rule{Match: wipesIndex, Before: func(vfs.Op) { <-resume }})
-				}
-				victims := c.IDs()
-				if !tc.scrubber {
-					victims = []string{leader}
-					_, _ = adminOf(c, leader).Browse(t.Context(), "orders", adminapi.Browse{Text: "in no message"})
-				}
-				for _, id := range victims {
-					require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "rebuilding the index")
-				}
-				health := findHealth(c)
-				require.False(t, health.Condition.Serves())
-				require.Contains(t, health.Reason, "rebuilds its corrupt index")
-				require.Equal(t, problem.CorruptIndex, health.Problems[0].Kind)
-
-				release()
-				orders.ExactlyOnce()
-				require.Equal(t, epoch, c.Status(c.Healthy()).Epoch)
-				c.Until("the status is healthy", func() string { return findHealth(c).Reason })
+			disks := map[string]*vfstest.Faults{}
+			for _, id := range []string{"n1", "n2", "n3"} {
+				disks[id] = vfstest.NewFaults(vfs.OS{})
+			}
+			c := nodetest.Start(t, nodetest.Config{
+				Nodes: tc.nodes,
+				Edit: func(cfg *node.Config) {
+					cfg.FS = disks[cfg.ID]
+					if tc.scrubber {
+						cfg.ScrubRate = 1 << 30
+						cfg.ScrubInterval = 10 * time.Millisecond
+					}
+				},
 			})
+			orders := c.Traffic("orders")
+			stop := orders.Produce(32)
+			orders.AwaitReceipts(4000) // enough for several blocks of a table
+			stop()
+			stopConverged(c)
+			c.StartNodes(c.IDs()...) // turns the journal into a table
+			leader := c.Healthy()
+			epoch := c.Status(leader).Epoch
+
+			resume := make(chan struct{})
+			release := sync.OnceFunc(func() { close(resume) })
+			defer release()
+			tc.fault.Match = readsTable
+			for _, disk := range disks {
+				disk.Set(tc.fault, vfstest.Rule{Match: wipesIndex, Before: func(vfs.Op) { <-resume }})
+			}
+			victims := c.IDs()
+			if !tc.scrubber {
+				victims = []string{leader}
+				_, _ = adminOf(c, leader).Browse(t.Context(), "orders", adminapi.Browse{Text: "in no message"})
+			}
+			for _, id := range victims {
+				require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "rebuilding the index")
+			}
+			health := findHealth(c)
+			require.False(t, health.Condition.Serves())
+			require.Contains(t, health.Reason, "rebuilds its corrupt index")
+			require.Equal(t, problem.CorruptIndex, health.Problems[0].Kind)
+
+			release()
+			orders.ExactlyOnce()
+			require.Equal(t, epoch, c.Status(c.Healthy()).Epoch)
+			c.Until("the status is healthy", func() string { return findHealth(c).Reason })
 		})
 	}
 }
