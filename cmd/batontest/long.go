@@ -25,3 +25,15 @@ func Long(t testing.TB, why string) {
 		t.Skipf("%s: runs with BATON_TESTS=all", why)
 	}
 }
+
+// ExhaustiveEnabled reports whether the longest variants of the slow tests are enabled. They also need
+// BATON_EXHAUSTIVE=1, which .ci/nightly sets.
+func ExhaustiveEnabled() bool { return LongEnabled() && os.Getenv("BATON_EXHAUSTIVE") == "1" }
+
+// Exhaustive skips the test unless [ExhaustiveEnabled] is true. The argument explains why the test is slow.
+func Exhaustive(t testing.TB, why string) {
+	t.Helper()
+	if !ExhaustiveEnabled() {
+		t.Skipf("%s: runs with BATON_TESTS=all BATON_EXHAUSTIVE=1", why)
+	}
+}
