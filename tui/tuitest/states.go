@@ -27,44 +27,53 @@ type State struct {
 	Snap *data.Snapshot
 }
 
+// A stateBuilder creates the snapshot of a named state.
+type stateBuilder struct {
+	name string
+	make func() *data.Snapshot
+}
+
+var stateBuilders = []stateBuilder{
+	{"healthy", Healthy},
+	{"catching-up", CatchingUp},
+	{"failover", Failover},
+	{"failed-over", FailedOver},
+	{"no-quorum", NoQuorum},
+	{"zk-down", ZooKeeperDown},
+	{"paused", Paused},
+	{"partitioned", Partitioned},
+	{"stale", StaleLeader},
+	{"attached", Attached},
+	{"starting", Starting},
+	{"empty", Empty},
+	{"one-node", OneNode},
+	{"five-nodes", FiveNodes},
+	{"unsanitized", Unsanitized},
+	{"two-failovers", TwoFailovers},
+	{"client-impact", ClientImpact},
+	{"lesson", Lesson},
+	{"lesson-step-passed", LessonStepPassed},
+	{"message-held", MessageHeld},
+	{"message-question", MessageQuestion},
+	{"message-elected", MessageElected},
+	{"faulty-links", FaultyLinks},
+	{"replayed", Replayed},
+	{"activemq", ActiveMQ},
+	{"ensemble", Ensemble},
+}
+
+func (b stateBuilder) build() *data.Snapshot {
+	snap := b.make()
+	snap.Derive()
+	addHistory(snap)
+	return snap
+}
+
 // States returns a new copy of every test snapshot, with derived fields filled in.
 func States() []State {
 	var out []State
-	for _, s := range []struct {
-		name string
-		make func() *data.Snapshot
-	}{
-		{"healthy", Healthy},
-		{"catching-up", CatchingUp},
-		{"failover", Failover},
-		{"failed-over", FailedOver},
-		{"no-quorum", NoQuorum},
-		{"zk-down", ZooKeeperDown},
-		{"paused", Paused},
-		{"partitioned", Partitioned},
-		{"stale", StaleLeader},
-		{"attached", Attached},
-		{"starting", Starting},
-		{"empty", Empty},
-		{"one-node", OneNode},
-		{"five-nodes", FiveNodes},
-		{"unsanitized", Unsanitized},
-		{"two-failovers", TwoFailovers},
-		{"client-impact", ClientImpact},
-		{"lesson", Lesson},
-		{"lesson-step-passed", LessonStepPassed},
-		{"message-held", MessageHeld},
-		{"message-question", MessageQuestion},
-		{"message-elected", MessageElected},
-		{"faulty-links", FaultyLinks},
-		{"replayed", Replayed},
-		{"activemq", ActiveMQ},
-		{"ensemble", Ensemble},
-	} {
-		snap := s.make()
-		snap.Derive()
-		addHistory(snap)
-		out = append(out, State{s.name, snap})
+	for _, b := range stateBuilders {
+		out = append(out, State{b.name, b.build()})
 	}
 	return out
 }
@@ -409,9 +418,9 @@ func newFailover(id int, ago time.Duration, action, target string, phases ...tim
 
 // MustState returns the snapshot of the named state in [States]. It panics if there is none.
 func MustState(name string) *data.Snapshot {
-	for _, s := range States() {
-		if s.Name == name {
-			return s.Snap
+	for _, b := range stateBuilders {
+		if b.name == name {
+			return b.build()
 		}
 	}
 	panic("tuitest: unknown state " + name)
