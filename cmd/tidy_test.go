@@ -279,9 +279,13 @@ func importsStdLog(f *ast.File) bool {
 }
 
 func TestNoUnfinishedWorkMarkers(t *testing.T) {
-	marks := regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
+	words := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"}
+	marks := regexp.MustCompile(`\b(` + strings.Join(words, "|") + `)\b`)
 	_, files := load(t)
 	for _, f := range files {
+		if !slices.ContainsFunc(words, func(word string) bool { return strings.Contains(f.text, word) }) {
+			continue // the regular expression is much slower
+		}
 		for i, line := range strings.Split(f.text, "\n") {
 			if marks.MatchString(line) {
 				t.Errorf("%s:%d: %s", f.name, i+1, strings.TrimSpace(line))

@@ -95,7 +95,7 @@ func TestClearCrash(t *testing.T) {
 	s := openStore(t, cfg)
 	oldLog, was := logBytes(t, s), s.Meta()
 	whole, anew := 0, 0
-	for dieAt, done := 1, false; !done; dieAt += batontest.Stride(3) {
+	for dieAt, done := 1, false; !done; dieAt += batontest.Stride(7) {
 		for outcome := range 2 {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
 			disk, cfg := receiverDisk(t)

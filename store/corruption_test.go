@@ -210,7 +210,7 @@ func TestMarkFileOfIdleLogSurvivesPowerLoss(t *testing.T) {
 }
 
 func TestTornWriteIsNotRecordedAsDefiniteLoss(t *testing.T) {
-	for seed := range uint64(200 / batontest.Stride(4)) {
+	for seed := range uint64(200 / batontest.Stride(10)) {
 		mem := vfstest.NewMem()
 		var hold atomic.Bool
 		stopped := make(chan struct{}, 1)
@@ -409,6 +409,9 @@ func TestCrashDuringQuarantine(t *testing.T) {
 		require.Greater(t, len(crashes), 10)
 		for i := range len(crashes) {
 			crashed := <-crashes
+			if i%batontest.Stride(5) != 0 {
+				continue
+			}
 			for _, d := range []*vfstest.Mem{crashed.Clone().Kill(), crashed.Crash(uint64(i))} {
 				s := openStore(t, memberConfig(d))
 				m := s.Meta()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -136,15 +135,15 @@ func (m *model) clone() *model {
 
 // TestCrashAtEveryCall crashes the script at each mutating disk call, in each crash mode, and
 // compares the recovered store with the model. It also crashes one recovery in 20 at each of its
-// calls, or all of them with BATON_EXHAUSTIVE. Without the long tests, it uses every third call.
+// calls, or all of them with BATON_EXHAUSTIVE. Without the long tests, it uses every 19th call.
 func TestCrashAtEveryCall(t *testing.T) {
 	_, _, total := runUntilCrash(t, 0)
 	require.Greater(t, total, 80, "the script is too small to tell anything")
 	sample := 20 // crash one recovery in this many
-	if os.Getenv("BATON_EXHAUSTIVE") != "" {
+	if batontest.ExhaustiveEnabled() {
 		sample = 1
 	}
-	stride := batontest.Stride(11)
+	stride := batontest.Stride(19)
 	var points, again atomic.Int64
 	t.Run("all crash modes", func(t *testing.T) {
 		for i, mode := range crashModes {

@@ -21,6 +21,7 @@ import (
 // TestApplyWaitsForDiskSpace checks that Apply resumes when space is freed, and that the index then
 // matches the log.
 func TestApplyWaitsForDiskSpace(t *testing.T) {
+	batontest.Long(t, "indexes 200,000 messages")
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	cfg := store.Config{Dir: "/data", FS: faults}
@@ -178,6 +179,7 @@ func TestQueuesCanBeDrainedOnFullDisk(t *testing.T) {
 // TestIndexUsesReserveOnFullDisk checks that the index uses its reserve on a full disk, and that the
 // reserve is refilled later.
 func TestIndexUsesReserveOnFullDisk(t *testing.T) {
+	batontest.Long(t, "indexes 120,000 messages")
 	const reserve = 8 << 20
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
 	s := openStore(t, store.Config{Dir: "/data", FS: disk, SegmentSize: 2 * reserve})

@@ -86,7 +86,7 @@ func TestRestoreRejectsCorruptBackup(t *testing.T) {
 	_, err := makeSnapshot(t, trimmedStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
 	whole := backup.Bytes()
-	for n := 0; n < len(whole); n += 97 {
+	for n := 0; n < len(whole); n += 97 * batontest.Stride(7) {
 		require.Error(t, verifyBackup(whole[:n]), "cut at %d", n)
 		bad := bytes.Clone(whole)
 		bad[n] ^= 4

@@ -29,7 +29,7 @@ func TestRetentionModel(t *testing.T) {
 	if !batontest.LongEnabled() {
 		lives = 10
 	}
-	for run := range uint64(3) {
+	for run := range uint64(3 / batontest.Stride(3)) {
 		k := newRetentionDriver(t, seed, run)
 		disk := vfstest.NewMem()
 		// Background writes decide where a life ends, so continue until the run has enough trims and a duplicate.
@@ -150,7 +150,7 @@ func TestRetentionCrashPoints(t *testing.T) {
 		return nil
 	}
 	points, trimmed := 0, 0
-	for dieAt := int64(0); ; dieAt++ {
+	for dieAt := int64(0); ; dieAt += int64(batontest.Stride(7)) {
 		k := newRetentionDriver(t, seed, 1)
 		k.where = fmt.Sprintf("seed %d, dies before call %d", seed, dieAt)
 		disk := vfstest.NewMem()

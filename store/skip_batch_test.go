@@ -251,7 +251,7 @@ func TestSkipConvergesOnAllNodes(t *testing.T) {
 	freed := record.Position(0)
 	runs := uint64(10)
 	if !batontest.LongEnabled() {
-		runs = 3
+		runs = 2
 	}
 	for run := range runs {
 		rng := rand.New(rand.NewPCG(seed, run))

@@ -246,7 +246,7 @@ func TestInstallCrash(t *testing.T) {
 	outcomes := []int{0, 0}
 	points := 0
 	for dieAt, done := 1, false; !done; dieAt += batontest.Stride(7) {
-		for outcome := range 4 {
+		for outcome := range 4 / batontest.Stride(2) {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
 			disk, cfg := receiverDisk(t)
 			var calls atomic.Int64

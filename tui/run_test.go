@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"baton/cmd/batontest"
 	"baton/tui/data"
 	"baton/tui/style"
 	"baton/tui/tuitest"
@@ -165,6 +166,7 @@ func signalSelf(s syscall.Signal) func(*testing.T, *testTerminal, func()) {
 }
 
 func TestRunReturnsOnStalledTerminal(t *testing.T) {
+	batontest.Long(t, "draws frames until the buffer of a terminal is full")
 	tm := openTerminal(t, false)
 	src := &floodSource{}
 	ctx, cancel := context.WithCancel(t.Context())

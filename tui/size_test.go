@@ -56,7 +56,7 @@ func requirePartsFit(t *testing.T, what string, m *Model) {
 func TestSizes(t *testing.T) {
 	r := rand.New(rand.NewPCG(batontest.Seed(t), 1))
 	requested, _ := strconv.Atoi(os.Getenv("BATON_SIZES"))
-	samples := cmp.Or(requested, 12/batontest.Stride(3))
+	samples := cmp.Or(requested, 12/batontest.Stride(12))
 	if raceEnabled {
 		samples = 2
 	}

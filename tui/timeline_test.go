@@ -135,7 +135,7 @@ func TestLiveFrozenAndRecordedTimelinesAgree(t *testing.T) {
 	require.True(t, rec.Header.Rotated)
 	run = run[len(run)-rec.Len():]
 
-	for range 40 {
+	for range 40 / batontest.Stride(5) {
 		i := rng.IntN(len(run) - 1)
 		keys := []string{"z"}[:rng.IntN(2)]
 		width, height := 80+rng.IntN(120), 24+rng.IntN(30)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/zkclient"
 	"baton/zkclient/devserver"
 	"baton/zkclient/zktest"
@@ -33,9 +34,12 @@ func TestProbe(t *testing.T) {
 		require.Positive(t, replies, err)
 	}
 
-	frozen, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer frozen.Close()
-	err = c.Probe(t.Context(), frozen.Addr().String(), func() { t.Error("a frozen server has replied") })
-	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	t.Run("frozen server", func(t *testing.T) {
+		batontest.Long(t, "waits for the probe timeout")
+		frozen, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer frozen.Close()
+		err = c.Probe(t.Context(), frozen.Addr().String(), func() { t.Error("a frozen server has replied") })
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	})
 }

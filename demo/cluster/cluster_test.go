@@ -115,6 +115,7 @@ func (s *statusCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestUndisturbedClusterIsPolledRarely(t *testing.T) {
+	batontest.Long(t, "waits for five polls of each node")
 	counter := &statusCounter{}
 	cfg := config(t, "")
 	cfg.Admin = &http.Client{Transport: counter}

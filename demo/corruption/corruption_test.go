@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/demo/corruption"
 	"baton/store"
 	"baton/store/inspect"
@@ -71,7 +72,7 @@ func TestFaultsCorruptTheStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "n1")
 			require.NoError(t, os.CopyFS(dir, os.DirFS(intact)))
-			for seed := range uint64(20) {
+			for seed := range uint64(20 / batontest.Stride(5)) {
 				_, err := corruption.CopyDir(dir, nil)
 				require.NoError(t, err)
 				d, err := tc.inject(dir, rand.New(rand.NewPCG(seed, 0)))

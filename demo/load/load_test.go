@@ -62,6 +62,7 @@ func waitReceived(t *testing.T, l *load.Load, n uint64) {
 }
 
 func TestLoadDeliversEveryMessage(t *testing.T) {
+	t.Parallel()
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	var receipts atomic.Int64
 	l := start(t, load.Config{
@@ -93,6 +94,7 @@ func TestLoadDeliversEveryMessage(t *testing.T) {
 }
 
 func TestFailoverLosesNothing(t *testing.T) {
+	t.Parallel()
 	journal := &bytes.Buffer{}
 	first := listen(t, "127.0.0.1:0")
 	second := batontest.ReserveAddress(t)
@@ -116,6 +118,7 @@ func TestFailoverLosesNothing(t *testing.T) {
 
 // A producer resends an in-doubt message, and the broker stores it once.
 func TestResentMessageIsDeduplicated(t *testing.T) {
+	t.Parallel()
 	journal := &bytes.Buffer{}
 	first := listen(t, "127.0.0.1:0")
 	second := batontest.ReserveAddress(t)
@@ -138,6 +141,7 @@ func TestResentMessageIsDeduplicated(t *testing.T) {
 
 // The ledger must detect a broker that loses confirmed messages.
 func TestLoadDetectsMessageLoss(t *testing.T) {
+	t.Parallel()
 	first := listen(t, "127.0.0.1:0")
 	second := batontest.ReserveAddress(t)
 	a := serve(t, first, nil, false)
@@ -157,6 +161,7 @@ func TestLoadDetectsMessageLoss(t *testing.T) {
 }
 
 func TestLoadCountsRefusedSends(t *testing.T) {
+	t.Parallel()
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	s.Refuse("no quorum")
 	l := start(t, load.Config{Addresses: []string{s.Addr()}})
@@ -173,6 +178,7 @@ func TestLoadCountsRefusedSends(t *testing.T) {
 }
 
 func TestDrainTimesOutWithoutBroker(t *testing.T) {
+	t.Parallel()
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	s.PauseDelivery(true) // before the first send, so that no outstanding message can still arrive
 	l := start(t, load.Config{Addresses: []string{s.Addr()}, Rate: 500})

@@ -40,6 +40,9 @@ const (
 func TestRandomCluster(t *testing.T) {
 	seconds, err := strconv.Atoi(cmp.Or(os.Getenv("BATON_CLUSTER_SECONDS"), "0"))
 	require.NoError(t, err, "BATON_CLUSTER_SECONDS")
+	if seconds == 0 {
+		batontest.Long(t, "runs a cluster through a series of faults")
+	}
 	end := time.Now().Add(time.Duration(seconds) * time.Second)
 	first := batontest.Seed(t)
 	seed := first

@@ -186,6 +186,7 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 }
 
 func TestOnlyAnOperatorGetsAResponseAboveTheBudget(t *testing.T) {
+	batontest.Long(t, "encodes two responses of 129 MiB")
 	memnet.Test(t, func(t *testing.T) {
 		l := startUnbuffered(t, queuesOfSize(129))
 		status, body := l.get(t, "/v1/queues", "")

@@ -83,7 +83,7 @@ func TestFailedLoginsDoNotDelayOtherUsers(t *testing.T) {
 			return auth.Credentials{Login: "shop", Passcode: "wrong", Address: fmt.Sprint("10.1.0.", client)}
 		}},
 	} {
-		for _, after := range []time.Duration{c.after, 3*time.Minute + time.Millisecond} {
+		for _, after := range batontest.Sample([]time.Duration{c.after, 3*time.Minute + time.Millisecond}, 2) {
 			t.Run(fmt.Sprint(name, " for ", after), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g := newSlowAuthenticator(t, hashTime)

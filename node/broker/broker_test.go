@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -336,27 +337,29 @@ func TestSnapshot(t *testing.T) {
 // Automatic acks are batched while a proposal is uncommitted, and are retried after a quorum
 // timeout.
 func TestAutoAcks(t *testing.T) {
-	log := brokertest.NewLog()
-	b := log.Broker(t)
-	c := attach(t, b)
-	sub := c.subscribe(t, "q", broker.Auto, 1000)
-	attach(t, b).publish(t, "q", 1, 300)
-	got := c.next(t, 300)
-	log.Hold()
-	before := log.Proposed()
-	for _, d := range got {
-		sub.Written(d.Tag)
-	}
-	eventually(t, "a proposal", func() bool { return log.Waiting() == 1 })
-	require.Equal(t, before+1, log.Proposed())
-	log.Fail(1, broker.ErrNoQuorum)
-	log.Release()
-	eventually(t, "all acks", func() bool {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		c := attach(t, b)
+		sub := c.subscribe(t, "q", broker.Auto, 1000)
+		attach(t, b).publish(t, "q", 1, 300)
+		got := c.next(t, 300)
+		log.Hold()
+		before := log.Proposed()
+		for _, d := range got {
+			sub.Written(d.Tag)
+		}
+		eventually(t, "a proposal", func() bool { return log.Waiting() == 1 })
+		require.Equal(t, before+1, log.Proposed())
+		log.Fail(1, broker.ErrNoQuorum)
 		log.Release()
-		return log.Depth("q") == 0
+		eventually(t, "all acks", func() bool {
+			log.Release()
+			return log.Depth("q") == 0
+		})
+		require.LessOrEqual(t, log.Proposed(), before+4)
+		require.Zero(t, c.count(), "nothing was delivered twice")
 	})
-	require.LessOrEqual(t, log.Proposed(), before+4)
-	require.Zero(t, c.count(), "nothing was delivered twice")
 }
 
 // Without a quorum, delivery pauses because acknowledgements cannot be stored.

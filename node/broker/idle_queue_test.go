@@ -140,13 +140,14 @@ func TestAbandonedQueuesAreFreed(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, withRules(t, `{match: /queue/>, inactive-timeout: 1m, ignore-priority: false, dead-letter: {discard: true}}`))
 		c := attach(t, b)
-		for i := range 10_000 {
+		queues := 10_000 / batontest.Stride(10)
+		for i := range queues {
 			m := record.Message{Priority: uint8(i % 10), Deadline: time.Now().Add(time.Second).UnixMilli()}
 			require.NoError(t, c.sess.Send(queueNamed(fmt.Sprint("session-", i)), m, "", ""))
 		}
 		require.NoError(t, c.sess.Flush())
 		batontest.AdvanceClock(30 * time.Second)
-		require.Len(t, log.Queues(), 10_000)
+		require.Len(t, log.Queues(), queues)
 		batontest.AdvanceClock(time.Minute)
 		require.Empty(t, log.Queues())
 		require.Zero(t, broker.LoadedQueues(b))

@@ -141,34 +141,36 @@ func TestPoisonMessageIsDeadLettered(t *testing.T) {
 }
 
 func TestNackDeadLettersInActiveMQMode(t *testing.T) {
-	log := brokertest.NewLog()
-	b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Nack = policy.NackDeadLetter }))
-	c := attach(t, b)
-	sub := c.subscribe(t, "q", broker.Individual, 2)
-	send := func(transient bool, body string) {
-		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{NonPersistent: transient, Body: []byte(body)}, "", ""))
-		require.NoError(t, c.sess.Flush())
-	}
-	send(false, "kept")
-	send(true, "dropped")
-	got := c.next(t, 2)
-	for _, d := range got {
-		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
-	}
-	eventually(t, "both are gone", func() bool { return log.Depth("q") == 0 && log.Depth("\x010q") == 0 })
-	d := attach(t, b)
-	sub = d.subscribe(t, "DLQ", broker.Individual, 1)
-	dead := d.next(t, 1)[0]
-	require.Equal(t, "kept", string(dead.Message.Body))
-	require.Equal(t, "rejected by the consumer: NACK from the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
-	require.Equal(t, "nack", header(dead.Message, "dead-letter-kind"))
-	require.Equal(t, "NACK from the consumer", header(dead.Message, "dead-letter-reason"))
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Nack = policy.NackDeadLetter }))
+		c := attach(t, b)
+		sub := c.subscribe(t, "q", broker.Individual, 2)
+		send := func(transient bool, body string) {
+			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{NonPersistent: transient, Body: []byte(body)}, "", ""))
+			require.NoError(t, c.sess.Flush())
+		}
+		send(false, "kept")
+		send(true, "dropped")
+		got := c.next(t, 2)
+		for _, d := range got {
+			require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
+		}
+		eventually(t, "both are gone", func() bool { return log.Depth("q") == 0 && log.Depth("\x010q") == 0 })
+		d := attach(t, b)
+		sub = d.subscribe(t, "DLQ", broker.Individual, 1)
+		dead := d.next(t, 1)[0]
+		require.Equal(t, "kept", string(dead.Message.Body))
+		require.Equal(t, "rejected by the consumer: NACK from the consumer", header(dead.Message, "dlqDeliveryFailureCause"))
+		require.Equal(t, "nack", header(dead.Message, "dead-letter-kind"))
+		require.Equal(t, "NACK from the consumer", header(dead.Message, "dead-letter-reason"))
 
-	// A message in the dead-letter queue is never dead-lettered again or dropped.
-	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))
-	again := d.next(t, 1)[0]
-	require.Equal(t, dead.Message.ID, again.Message.ID)
-	require.Equal(t, 1, again.Redeliveries)
+		// A message in the dead-letter queue is never dead-lettered again or dropped.
+		require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))
+		again := d.next(t, 1)[0]
+		require.Equal(t, dead.Message.ID, again.Message.ID)
+		require.Equal(t, 1, again.Redeliveries)
+	})
 }
 
 func TestDeadLetterQueuePolicy(t *testing.T) {

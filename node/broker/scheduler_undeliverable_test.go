@@ -123,6 +123,9 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if x.cause == "too large" {
+				batontest.Long(t, "stores a message of 70 MiB")
+			}
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t)
@@ -226,6 +229,7 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 
 // The largest accepted message leaves room for the headers that the broker adds later.
 func TestLargestMessageFitsAllDestinations(t *testing.T) {
+	batontest.Long(t, "moves a message of the largest size")
 	log := brokertest.NewLog()
 	b := log.Broker(t, failOnFailure(t))
 	c := attach(t, b)

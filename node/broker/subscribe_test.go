@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -32,7 +33,7 @@ func pattern(name string) []destination.Destination {
 
 // A wildcard consumer receives from many queues, including new ones, within its prefetch.
 func TestWildcardConsumerOfManyQueues(t *testing.T) {
-	const queues = 20_000
+	queues := 20_000 / batontest.Stride(10)
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	p := attach(t, b)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/store/record"
@@ -12,6 +13,7 @@ import (
 
 // With the largest --max-transaction-size, the log's limits are reached before the setting is.
 func TestOversizedTransactionErrorsNameTheTransaction(t *testing.T) {
+	batontest.Long(t, "sends 255 MiB")
 	s := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) {
 		c.TransactionBytes = broker.TransactionMax
 		c.TransactionMemory = 1 << 30 // no message moves to the spool

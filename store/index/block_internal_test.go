@@ -36,7 +36,7 @@ func TestBlockEncoding(t *testing.T) {
 	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	got := randomSlots(rng) // decode must overwrite the existing content
-	for range 100 {
+	for range 100 / batontest.Stride(10) {
 		want := randomSlots(rng)
 		value := want.appendTo(nil)
 		require.NoError(t, got.decode(value))

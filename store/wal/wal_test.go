@@ -402,6 +402,7 @@ func TestBackPressure(t *testing.T) {
 // The active segment must be preallocated in large chunks, even if recycled spares already provide
 // enough space.
 func TestPreallocationUsesLargeChunks(t *testing.T) {
+	batontest.Long(t, "fills four segments of 16 MiB")
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		var mu sync.Mutex

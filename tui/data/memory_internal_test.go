@@ -138,7 +138,7 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		events  []adminapi.Event
 	}
 	var all []copied
-	for range 1500 {
+	for range 1500 / batontest.Stride(3) {
 		d.advance(1)
 		s := d.held[len(d.held)-1]
 		all = append(all, copied{

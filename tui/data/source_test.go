@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
 	"baton/tui/data"
@@ -263,6 +264,7 @@ func TestUnresponsiveNodeBecomesStale(t *testing.T) {
 }
 
 func TestSlowQueueListIsMarkedAndDoesNotDelayTheStatus(t *testing.T) {
+	batontest.Long(t, "waits until the queue list is stale")
 	ns, cfg := threeNodes(t)
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)

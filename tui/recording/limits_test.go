@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/recording"
@@ -58,6 +59,7 @@ func allocatedBy(f func()) uint64 {
 }
 
 func TestCraftedRecordingsAreRefused(t *testing.T) {
+	batontest.Long(t, "compresses and reads more than 140 MiB")
 	padding := strings.Repeat(" ", 1<<20)
 	for name, lines := range map[string]string{
 		"many events":       `{"key":true,"events":` + list("{}", 200_000) + "}\n",
@@ -110,6 +112,7 @@ func TestPlaybackDoesNotLoadAllFramesOfOneInstant(t *testing.T) {
 
 // The writer and the reader must agree on the limits.
 func TestLargestWrittenFrameIsReadable(t *testing.T) {
+	batontest.Long(t, "writes a frame of the largest size")
 	s := tuitest.Healthy()
 	s.Queues = make([]data.QueueRow, 20_000)
 	for i := range s.Queues {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
 )
 
 func TestLongRecordingKeepsNewestFrames(t *testing.T) {
@@ -34,6 +36,7 @@ func TestLongRecordingKeepsNewestFrames(t *testing.T) {
 }
 
 func TestAllFieldsOfEventsCountTowardMemory(t *testing.T) {
+	batontest.Long(t, "compresses and decodes 12 MB")
 	const memory = 2 << 20
 	long := strings.Repeat("x", 4000)
 	var file bytes.Buffer

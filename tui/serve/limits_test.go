@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	gossh "golang.org/x/crypto/ssh"
 
+	"baton/cmd/batontest"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/serve"
@@ -135,6 +136,7 @@ func TestKeyWithOptionsIsRefused(t *testing.T) {
 }
 
 func TestLoginHasDeadline(t *testing.T) {
+	batontest.Long(t, "waits for the login deadline")
 	t.Parallel()
 	s := startKeyed(t, 2*time.Second)
 	var ann *gossh.Client
@@ -259,6 +261,7 @@ func TestUnreadInputDoesNotQueue(t *testing.T) {
 }
 
 func TestRequestsAreReadAtLimitedRate(t *testing.T) {
+	batontest.Long(t, "waits for the rate limit")
 	t.Parallel()
 	s := startKeyed(t, time.Hour)
 	c := s.logIn(s.ann)

@@ -144,6 +144,7 @@ func TestSlowEventReaderIsDisconnected(t *testing.T) {
 // TestLargeReplies checks that a list of children may exceed the limits for requests and for queued
 // events, and that the session survives.
 func TestLargeReplies(t *testing.T) {
+	batontest.Long(t, "transfers 72 MB")
 	s := start(t, devserver.Config{MaxQueuedBytes: 2 << 20})
 	c := connect(t, s.Addr(), time.Minute)
 	const children, name = 20, 900_000

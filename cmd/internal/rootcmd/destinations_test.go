@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 )
 
@@ -29,7 +30,7 @@ func TestCommandsRefuseOtherKindsOfDestinations(t *testing.T) {
 		refused["queue "+verb+" NAME"+cluster] = notQueues
 	}
 	for line, names := range refused {
-		for _, name := range append(names, invalid...) {
+		for _, name := range batontest.Sample(append(names, invalid...), 4) {
 			expect(t, strings.Replace(line, "NAME", name, 1), cli.ExitUsage, `"`+name+`"`)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/baton/docs"
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 )
 
@@ -45,7 +46,7 @@ func TestHelpPrintsTheSectionOfEveryGlossaryTerm(t *testing.T) {
 	glossary := runHelp(t, cli.ExitOK, "glossary")
 	entries := regexp.MustCompile(`(?m)^- \[([^\]]+)\]`).FindAllStringSubmatch(glossary, -1)
 	require.NotEmpty(t, entries)
-	for _, entry := range entries {
+	for _, entry := range batontest.Sample(entries, 5) {
 		term, ok := docs.Define(entry[1])
 		require.True(t, ok, entry[1])
 		assert.True(t, strings.HasPrefix(term.Definition, entry[1]+":"), "%s: %s", entry[1], term.Definition)

@@ -30,7 +30,7 @@ func TestSignalFailsEveryCommandThatHasAnEnd(t *testing.T) {
 			continue
 		}
 		for _, c := range leafCommands() {
-			s := newStub(pathOf(c))
+			s := stubCommand(c)
 			s.Root().SetErr(io.Discard)
 			s.RunE = func(cmd *cobra.Command, _ []string) error {
 				require.NoError(t, syscall.Kill(os.Getpid(), sig))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 	"baton/node/client/clienttest"
 )
@@ -161,10 +162,14 @@ func TestEndpointsUseCredentialsOfTheDefaultContext(t *testing.T) {
 func TestPasswordInURLIsNeverPrinted(t *testing.T) {
 	isolate(t)
 	const url = "stomp://ann:hunter2@127.0.0.1:1"
+	sendTimeout := "100ms"
+	if batontest.LongEnabled() {
+		sendTimeout = "3s" // long enough for the notice that no broker is available
+	}
 	for _, line := range []string{
 		"queue forward q --yes --uri URL --to URL",
 		"queue forward q --yes --uri 127.0.0.1:2 --to URL --timeout 100ms",
-		"send q --body x --uri URL --timeout 3s", // long enough for the notice that no broker is available
+		"send q --body x --uri URL --timeout " + sendTimeout,
 		"bench messages --vs URL",
 		"status --endpoints URL",
 		"status --endpoints URL --output json",

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 )
 
@@ -53,7 +54,7 @@ func TestNamedTargetIsNeverReplacedByTheDefault(t *testing.T) {
 			createDefault(t)
 			for _, selector := range selectors {
 				flag, value, _ := strings.Cut(selector, "=")
-				for _, companion := range companions {
+				for _, companion := range batontest.Sample(companions, 3) {
 					if strings.HasPrefix(companion, "--"+flag+"=") || strings.HasPrefix(companion, cli.EnvName(flag)) {
 						continue
 					}

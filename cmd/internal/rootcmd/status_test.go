@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
 	"baton/zkclient"
@@ -100,6 +101,7 @@ func TestStatusOfAMinorityIsUnknownUntilTheOthersAreQueried(t *testing.T) {
 }
 
 func TestStatusWaitEndsWithTheLastStatus(t *testing.T) {
+	batontest.Long(t, "waits for two timeouts")
 	isolate(t)
 	noQuorum := "--endpoints " + startElectingNode(t, true) + ",127.0.0.1:1,127.0.0.1:2"
 	code, output := run(t, "status --wait --timeout 1200ms "+noQuorum)

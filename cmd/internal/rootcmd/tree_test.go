@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 )
 
@@ -74,7 +75,7 @@ func TestNodeFlagsAreGrouped(t *testing.T) {
 // TestExamplesParse reads the examples from the help, so it also covers their wrapping.
 func TestExamplesParse(t *testing.T) {
 	word := regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
-	for _, c := range visibleCommands(NewTree()) {
+	for _, c := range batontest.Sample(visibleCommands(NewTree()), 5) {
 		_, examples, _ := strings.Cut(helpOf(t, c), "Examples:\n")
 		examples, _, _ = strings.Cut(examples, "\n\n")
 		for line := range strings.SplitSeq(strings.ReplaceAll(examples, "\\\n", ""), "\n") {
@@ -138,7 +139,7 @@ func describeCommand(c *cobra.Command) string {
 
 func TestUsageErrorsHaveOneExitCode(t *testing.T) {
 	lines := []string{"nonsense", "help nonsense", "node", "node nonsense", "version --zk a:1", "queue delete q --message 4-1"}
-	for _, c := range visibleCommands(NewTree())[1:] {
+	for _, c := range batontest.Sample(visibleCommands(NewTree())[1:], 8) {
 		lines = append(lines, pathOf(c)+" --nonsense")
 		if !strings.Contains(c.Use, "...") {
 			lines = append(lines, pathOf(c)+" one two three")

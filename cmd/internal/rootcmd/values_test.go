@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
 	"baton/node/auth"
 	"baton/node/broker/policy"
@@ -59,7 +60,12 @@ type stub struct {
 }
 
 func newStub(path string) *stub {
-	s := &stub{Command: findCommand(NewTree(), path), args: strings.Fields(path)}
+	return stubCommand(findCommand(NewTree(), path))
+}
+
+// stubCommand replaces the action of c. Several stubs can share a command tree.
+func stubCommand(c *cobra.Command) *stub {
+	s := &stub{Command: c, args: strings.Fields(pathOf(c))}
 	s.PreRunE = nil
 	s.RunE = func(*cobra.Command, []string) error {
 		s.ran = true
@@ -95,7 +101,7 @@ func leafCommands() []*cobra.Command {
 }
 
 func walkFlags(t *testing.T) {
-	for _, c := range leafCommands() {
+	for _, c := range batontest.Sample(leafCommands(), 5) {
 		s := newStub(pathOf(c))
 		var flags []*pflag.Flag
 		s.Flags().VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
@@ -127,7 +133,7 @@ func walkFlags(t *testing.T) {
 
 func walkArguments(t *testing.T) {
 	for _, c := range leafCommands() {
-		s := newStub(pathOf(c))
+		s := stubCommand(c)
 		name := strings.Fields(pathOf(c))
 		for i := range strings.Fields(c.Use)[1:] {
 			for _, value := range []string{"", " "} {
@@ -168,7 +174,7 @@ func walkFlagKeys(t *testing.T) {
 
 func walkPolicyKeys(t *testing.T) {
 	s := newStub("node run")
-	for _, key := range policy.Keys() {
+	for _, key := range batontest.Sample(policy.Keys(), 4) {
 		for _, match := range []string{"/queue/a", "/topic/a"} {
 			for _, value := range slices.Concat(emptyYAML, []string{"[]", "0", "-1", "-2", "-1s"}) {
 				setting := strings.ReplaceAll(key.Name, ".", ":\n    ") + ": " + value

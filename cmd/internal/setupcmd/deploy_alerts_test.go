@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"baton/cmd/batontest"
 	"baton/node/adminapi/problem"
 )
 
@@ -263,10 +264,11 @@ func TestEveryProblemKindRaisesAnAlert(t *testing.T) {
 			cases = append(cases, x.promtoolCase(fmt.Sprint(kind, " ", severity), "2m"))
 		}
 	}
-	runPromtool(t, cases)
+	runPromtool(t, batontest.Sample(cases, 11))
 }
 
 func TestIncidentRaisesOneAlertForItsCluster(t *testing.T) {
+	batontest.Long(t, "evaluates the rules for hours of samples")
 	var cases []any
 	for name, x := range incidents {
 		cases = append(cases, x.promtoolCase(name, "10m"))

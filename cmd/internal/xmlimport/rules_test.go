@@ -91,7 +91,8 @@ func TestRulesSelectActiveMQsEntries(t *testing.T) {
 	checked := 0
 	base, err := policy.Like("activemq")
 	require.NoError(t, err)
-	for range 200 {
+	runs := 200 / batontest.Stride(10)
+	for range runs {
 		policies := randomPatterns(r)
 		redeliveries := randomPatterns(r)
 		var entries, redelivery string
@@ -117,7 +118,7 @@ func TestRulesSelectActiveMQsEntries(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, checked, 150*len(names))
+	require.Greater(t, checked, runs*3/4*len(names))
 }
 
 // ActiveMQ prefers a.*.b to *.*.b, *.*.b to *.a.*, and *.a.* to a.*.b. No order of the three entries

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/admin/activemq"
 	"baton/node/adminapi"
 )
@@ -250,6 +251,7 @@ func TestPages(t *testing.T) {
 }
 
 func TestResponseMemoryIsBounded(t *testing.T) {
+	batontest.Long(t, "builds five responses of the largest size")
 	many := make([]adminapi.Queue, 1000)
 	for i := range many {
 		many[i].Name = fmt.Sprint("q", i)

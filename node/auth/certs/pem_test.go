@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 )
@@ -86,6 +87,9 @@ func TestUnusableFiles(t *testing.T) {
 		{"empty key", ": > tls.key", "tls.key is empty", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if strings.Contains(c.damage, "keytool") {
+				batontest.Long(t, "starts Java processes")
+			}
 			t.Parallel()
 			for _, tool := range []string{"openssl", "keytool", "ssh-keygen", "iconv"} {
 				if strings.Contains(c.damage, tool) {

@@ -70,7 +70,8 @@ func TestAcceptedRandomRoutesTerminate(t *testing.T) {
 		names = append(names, names[i]+".a", names[i]+".b", names[i]+".ab")
 	}
 	accepted := 0
-	for range 2000 {
+	runs := 2000 / batontest.Stride(4)
+	for range runs {
 		var routes []modelRoute
 		var lines []string
 		for range 1 + r.IntN(5) {
@@ -88,7 +89,7 @@ func TestAcceptedRandomRoutesTerminate(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, accepted, 500)
+	require.Greater(t, accepted, runs/4)
 }
 
 func TestFanOutIsBounded(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker/schedule"
 )
 
@@ -56,7 +57,7 @@ func TestCronAcrossOffsetChanges(t *testing.T) {
 // TestCronAgainstAModel compares Next with a cron daemon that wakes every minute
 // and remembers the latest time of day that it has seen.
 func TestCronAgainstAModel(t *testing.T) {
-	for name, year := range map[string]int{
+	years := map[string]int{
 		"America/New_York":    2026,
 		"Europe/Berlin":       2040,
 		"Australia/Lord_Howe": 2026,
@@ -67,7 +68,8 @@ func TestCronAgainstAModel(t *testing.T) {
 		"Antarctica/Troll":    2026,
 		"Pacific/Chatham":     2026,
 		"Pacific/Apia":        2011,
-	} {
+	}
+	for name, year := range batontest.SampleMap(years, 5) {
 		for change := time.Date(year, 1, 2, 0, 0, 0, 0, zone(t, name)); change.Year() == year && change.YearDay() < 366; {
 			_, change = change.ZoneBounds()
 			for _, x := range []struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker/limit"
 	"baton/node/broker/selector"
 )
@@ -137,7 +138,7 @@ func TestSizeCoversTheHeap(t *testing.T) {
 		}
 		return strings.Join(parts, separator)
 	}
-	for _, text := range []string{
+	texts := []string{
 		"tenant = 'a'",
 		"type = 'order' AND region IN ('eu', 'us') AND price > 100",
 		"a" + strings.Repeat(" OR a", 1600),
@@ -155,7 +156,8 @@ func TestSizeCoversTheHeap(t *testing.T) {
 		`REGEX('` + strings.Repeat(`\pL`, 50) + `', a)`,
 		"REGEX('^" + join(`\x{1%03d}?`, "", 100) + "$', a)",
 		"REGEX('" + strings.Repeat(`(\w)`, 500) + "', a)",
-	} {
+	}
+	for _, text := range batontest.Sample(texts, 4) {
 		const copies = 50
 		sets := make([]selector.Set[*selector.Selector], copies)
 		var counted int64

@@ -153,7 +153,8 @@ func (m *model) runProcess(opts Options) (result Result, err error) {
 // For each random scenario, the shovel crashes at each step in turn and is restarted until it succeeds.
 func TestCrashAtEachStepLosesNoCopy(t *testing.T) {
 	first := batontest.Seed(t)
-	for seed := first; seed != first+100; seed++ {
+	runs := uint64(100 / batontest.Stride(5))
+	for seed := first; seed != first+runs; seed++ {
 		for crashAt, crashed := 1, true; crashed; crashAt++ {
 			m := newModel(t, seed)
 			m.crashAt = crashAt

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker"
@@ -329,7 +330,7 @@ func TestSelectorsMatchReceivedValues(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	run := func(name string, f func(*valueTest)) {
-		for i := range uint64(4) {
+		for i := range uint64(4 / batontest.Stride(4)) {
 			memnet.Run(t, name, func(t *testing.T) { f(newValueTest(t, seed+i)) })
 		}
 	}

@@ -106,7 +106,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 		{"client batch", 8, false, 0}, {"transacted", 1, true, 0}, {"transacted batch", 8, true, 0},
 	} {
 		for _, from := range []string{"queue", "composite", "durable"} {
-			for _, rolledBack := range []int{0, 3, 29} {
+			for _, rolledBack := range batontest.Sample([]int{0, 3, 29}, 2) {
 				memnet.Run(t, fmt.Sprint(x.name, "/", from, "/", rolledBack), func(t *testing.T) {
 					f := newFailoverClient(t)
 					texts := numbers(64)

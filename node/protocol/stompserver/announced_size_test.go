@@ -34,7 +34,7 @@ func randomUnfinishedFrame(rng *rand.Rand) (command, frame string) {
 func TestAnnouncedSizeIsNotTrusted(t *testing.T) {
 	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	const messageMax = largeBody + 64<<10
-	for range 200 {
+	for range 200 / batontest.Stride(10) {
 		command, frame := randomUnfinishedFrame(rng)
 		head, _, _ := strings.Cut(frame, "\n\n")
 		memnet.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/auth"
@@ -489,6 +490,7 @@ func TestUsersFileReload(t *testing.T) {
 
 // A client may send its password verbatim, as the specification requires, or with escape sequences.
 func TestPasswordWithColonOrBackslash(t *testing.T) {
+	batontest.Long(t, "hashes a password many times")
 	memnet.Test(t, func(t *testing.T) {
 		const password = `a:long\\cpass:word\\`
 		u := newUsers(t, auth.Entry{Name: "ann"})

@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/cmd/batontest"
 	"baton/demo/lesson"
 	"baton/node/adminapi"
 	"baton/tui/data"
@@ -45,7 +46,7 @@ func TestScreenFillsItsHeight(t *testing.T) {
 		f := d.Context.Frame
 		f.Snap.Nodes = slices.Repeat(f.Snap.Nodes[:1], nodes)
 		for _, f.DialogRows = range []int{0, 5, 30} {
-			for f.H = 0; f.H <= 60; f.H++ {
+			for f.H = 0; f.H <= 60; f.H += batontest.Stride(7) {
 				for _, listOpen := range []bool{false, true} {
 					p := &Page{ctx: d.Context, listOpen: listOpen}
 					require.Len(t, p.render(f).lines, f.H, "%d nodes, %d rows of a dialog", nodes, f.DialogRows)

@@ -329,7 +329,7 @@ func TestGroupsMatchModel(t *testing.T) {
 	seed := batontest.Seed(t)
 	runs := 24
 	if !batontest.LongEnabled() {
-		runs = 6
+		runs = 2
 	}
 	for run := range runs {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {

@@ -237,7 +237,7 @@ func TestQueueMatchesModel(t *testing.T) {
 	seed := batontest.Seed(t)
 	runs := 300
 	if !batontest.LongEnabled() {
-		runs = 30
+		runs = 12
 	}
 	for run := range runs {
 		name := fmt.Sprintf("history %d", run)

@@ -113,7 +113,7 @@ func selectorHistory(t *testing.T, seed uint64, shared *budget.Budget) (got [3][
 
 func TestIndexedSelectorsDeliverLikeScans(t *testing.T) {
 	seed := batontest.Seed(t)
-	for run := range uint64(10) {
+	for run := range uint64(10 / batontest.Stride(5)) {
 		want := selectorHistory(t, seed+run, nil)
 		for _, limit := range []int64{1, 4 << 10, 8 << 10, 1 << 20} {
 			require.Equal(t, want, selectorHistory(t, seed+run, budget.New("test", limit)), "BATON_SEED=%d, limit %d", seed+run, limit)
