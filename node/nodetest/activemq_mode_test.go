@@ -13,6 +13,7 @@ import (
 
 func TestSTOMPMessagesAreNonPersistentInActiveMQMode(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.Like = "activemq" }})
 		conn := dialLeader(t, c)

@@ -92,6 +92,7 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 
 // Deduplication IDs retain no more log than their limits allow.
 func TestDeduplicationIDsExpire(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})

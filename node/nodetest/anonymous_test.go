@@ -19,6 +19,7 @@ import (
 
 func TestAnonymousClients(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		passcode, hash := auth.NewPasscode()
 		path := filepath.Join(t.TempDir(), "users.yaml")

@@ -25,6 +25,7 @@ import (
 // A cluster with authentication fails over, reloads a changed users file, and ignores an invalid
 // one.
 func TestPasswordAuthentication(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		passcode, kept := auth.NewPasscode()
 		path := filepath.Join(t.TempDir(), "users.yaml")
@@ -94,6 +95,7 @@ func TestPasswordAuthentication(t *testing.T) {
 
 // A user certificate replaces the password, on the client ports and on the admin port.
 func TestCertificateAuthentication(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		a, dirs := issueNodeCertificates(t)
 		text, err := auth.Add(nil, auth.Entry{Name: "ann", Role: "view", Send: []string{"/queue/orders"}})

@@ -25,6 +25,7 @@ func contains(s, part string) bool { return strings.Contains(s, part) }
 
 func TestSendFailsWithoutQuorum(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		const quorumTimeout = 500 * time.Millisecond
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.QuorumTimeout = quorumTimeout }})
@@ -144,6 +145,7 @@ func TestClusterServesWithEverySyncPolicy(t *testing.T) {
 
 func TestSingleNodeCluster(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1})
 		s := c.Status("n1")
@@ -183,6 +185,7 @@ func TestUnreachableNodeIsNotReelected(t *testing.T) {
 }
 
 func TestLeaderWithoutItsDefaultOpenWirePortIsDegraded(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		stomp := batontest.Loopback(batontest.ReservePorts(t, 4))
 		taken, err := memnet.For(t).Listen(t.Context(), listener.OpenWire.Derive(stomp))
@@ -258,6 +261,7 @@ func closedAddress(t *testing.T) string {
 
 func TestNodeIsStartingUntilItHasJoined(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{})
 		c.StopZooKeeper()

@@ -13,6 +13,7 @@ import (
 // A receipt is sent at the commit, slightly before the index has the message. A browser must see
 // the message anyway.
 func TestBrowserSeesConfirmedMessages(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		conn := dialLeader(t, c)

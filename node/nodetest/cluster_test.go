@@ -20,6 +20,7 @@ func skipUnlessLong(t *testing.T) {
 }
 
 func TestClusterServes(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader := c.Healthy()

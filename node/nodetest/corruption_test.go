@@ -156,6 +156,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 }
 
 func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 		leader := c.Healthy()

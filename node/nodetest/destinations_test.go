@@ -48,6 +48,7 @@ func receiveBodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 // Durable subscriptions, virtual topics, composite destinations, wildcards and group order survive
 // a failover. State that belongs to a connection does not.
 func TestDestinationsSurviveFailover(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
@@ -173,6 +174,7 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 }
 
 func TestSelectorAwareGroupSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		checkSelectorAwareGroup(t, func(c *nodetest.Cluster) { c.Stop(c.Healthy()) })
 	})
@@ -182,6 +184,7 @@ func TestSelectorAwareGroupSurvivesFailover(t *testing.T) {
 // It must not propose the removal of their selectors.
 func TestSelectorAwareGroupSurvivesSuspension(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		checkSelectorAwareGroup(t, func(c *nodetest.Cluster) {
 			leader := c.Healthy()

@@ -119,9 +119,13 @@ func TestEveryFileHasAnAnswerToDamage(t *testing.T) {
 			var f *damageFixture
 			memnet.Test(t, func(t *testing.T) { f = newDamageFixture(t, dir, nodes) })
 			for _, victims := range slices.Compact([]int{1, nodes}) {
-				for _, kind := range fileKinds {
+				for i, kind := range batontest.Sample(fileKinds, 3) {
 					for damage, name := range damageNames {
 						if damage != flipped && !batontest.LongEnabled() {
+							continue
+						}
+						// Outside the exhaustive run, three nodes get one type of damage for each file and number of victims.
+						if nodes > 1 && (i+victims+damage)%batontest.ExhaustiveStride(len(damageNames)) != 0 {
 							continue
 						}
 						t.Run(fmt.Sprintf("%s %s on %d", kind.name, name, victims), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 // A leader stops after one failed fsync, even though the next would succeed. Another node serves
 // and no message is lost. After a restart, the node rejoins.
 func TestFailedFsyncStopsNode(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		disks := map[string]*vfstest.Faults{}
 		c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {

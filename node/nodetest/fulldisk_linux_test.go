@@ -211,6 +211,9 @@ func TestConsumersDrainDisksOfAnySize(t *testing.T) {
 		"random":                        {randomMiB(), randomMiB(), randomMiB()},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "followers first" {
+				batontest.Exhaustive(t, "fills more file systems")
+			}
 			if runInMountNamespace(t) {
 				fillAndDrain(t, mebibytes)
 			}

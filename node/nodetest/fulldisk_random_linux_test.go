@@ -34,7 +34,7 @@ func TestFullDisksDrain(t *testing.T) {
 	if !runInMountNamespace(t) {
 		return
 	}
-	batontest.RunSeeds(t, 4, "BATON_DISK_SECONDS", func(t *testing.T, seed uint64) {
+	batontest.RunSeeds(t, 4/batontest.ExhaustiveStride(4), "BATON_DISK_SECONDS", func(t *testing.T, seed uint64) {
 		r := &diskRun{t: t, rng: rand.New(rand.NewPCG(seed, 0)), unfinished: map[string]bool{}}
 		r.plan = newDiskPlan(r.rng)
 		t.Logf("%+v", r.plan)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
@@ -30,6 +31,7 @@ func findHealth(c *nodetest.Cluster) problem.Health {
 func TestIndexReadErrorStartsRebuild(t *testing.T) {
 	// Real time: the blocked disk holds a mutex, and a wait for it stops a virtual clock.
 	skipUnlessLong(t)
+	t.Parallel()
 	readsTable := func(op vfs.Op) bool { return op.Kind == vfs.OpRead && filepath.Ext(op.Name) == ".ldb" }
 	wipesIndex := func(op vfs.Op) bool { return op.Kind == vfs.OpRemove && filepath.Base(op.Name) == "CURRENT" }
 	for name, tc := range map[string]struct {
@@ -42,6 +44,9 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 		"the scrubber reads a flipped bit": {nodes: 3, fault: vfstest.Rule{Flip: true}, scrubber: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if tc.fault.Err != nil {
+				batontest.Exhaustive(t, "sends 4,000 messages to another cluster")
+			}
 			t.Parallel()
 			disks := map[string]*vfstest.Faults{}
 			for _, id := range []string{"n1", "n2", "n3"} {

@@ -15,6 +15,7 @@ import (
 
 func TestFullClusterRestart(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
@@ -34,6 +35,7 @@ func TestFullClusterRestart(t *testing.T) {
 
 func TestIndexIsDerivedFromTheLog(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
@@ -89,6 +91,7 @@ func TestThirdNodeJoinsLater(t *testing.T) {
 
 func TestWipedFollowerRejoinsAsLearner(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader := c.Healthy()
@@ -122,6 +125,7 @@ func TestWipedFollowerRejoinsAsLearner(t *testing.T) {
 
 func TestNonMembersAreRefused(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		refused := func(id string) adminapi.Status {

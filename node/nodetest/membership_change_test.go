@@ -14,6 +14,7 @@ import (
 // Each member is replaced under load: a stopped follower, a running follower, and the original
 // leader after a failover.
 func TestReplaceAllMembersUnderLoad(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
@@ -76,6 +77,7 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 
 // The leader that accepted the change stops before the new node starts.
 func TestNewLeaderCompletesMembershipChange(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")
@@ -93,6 +95,7 @@ func TestNewLeaderCompletesMembershipChange(t *testing.T) {
 // Two removed members were once a quorum, but lack the later records of the third. All three
 // restart with their original configuration.
 func TestRemovedMembersDoNotServeAfterZooKeeperDataLoss(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")

@@ -153,6 +153,7 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 // Links are cut in one order and healed in another.
 func TestPartitionsHealInAnyOrder(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		seed := batontest.Seed(t)
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -174,7 +175,7 @@ func TestPartitionsHealInAnyOrder(t *testing.T) {
 			tcpproxy.PartitionToTarget,
 			tcpproxy.PartitionToDialler,
 		}
-		for range 3 {
+		for range 3 / batontest.ExhaustiveStride(3) {
 			rng.Shuffle(len(pairs), func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
 			for _, p := range pairs {
 				c.Link(p[0], p[1]).Partition(modes[rng.IntN(len(modes))])

@@ -15,6 +15,7 @@ import (
 
 func TestDeclarationsAndTimeoutsSurviveFailover(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		const group = "Consumer.g.VirtualTopic.x"
 		file := []byte(`

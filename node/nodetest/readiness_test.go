@@ -16,6 +16,7 @@ import (
 
 // A restarted follower is not ready until it has the records that it missed.
 func TestFollowerIsReadyOnlyAfterCatchUp(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Links: true})
 		leader := c.Healthy()
@@ -47,6 +48,7 @@ func TestFollowerIsReadyOnlyAfterCatchUp(t *testing.T) {
 
 // A restarted node advertises an address at which another member responds, as with a stale DNS record.
 func TestFollowerIsReadyOnlyIfPeersReachIt(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		advertise := map[string]string{}
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -38,7 +39,11 @@ func fillLog(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	defer cl.Close()
 	leader := c.Leader()
 	until := int64(c.Status(leader).Positions.Append) + bytes
-	body := []byte(strings.Repeat("x", 2000))
+	size := 2000
+	if bytes >= 10*segment && !batontest.ExhaustiveEnabled() {
+		size = 8000 // each send costs an fsync on every node
+	}
+	body := []byte(strings.Repeat("x", size))
 	for int64(c.Status(leader).Positions.Append) < until {
 		_, err := cl.Send(c.RequestContext(), "/queue/"+queue, "text/plain", body, nil)
 		require.NoError(t, err)
@@ -195,6 +200,7 @@ func withoutConsumers(follower, leader adminapi.Queue) adminapi.Queue {
 
 // The leader retains the log for an absent member up to the limit, and trims it beyond that.
 func TestLeaderRetainsLogForLaggingMember(t *testing.T) {
+	skipUnlessLong(t)
 	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		const retain = 20 * segment
@@ -226,6 +232,7 @@ func TestLeaderRetainsLogForLaggingMember(t *testing.T) {
 // deleting its obsolete log to make space for the leader's snapshot.
 func TestFollowerDeletesObsoleteLogForSnapshot(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			fastRetention(cfg)

@@ -18,6 +18,7 @@ import (
 // is eligible for retention.
 func TestSnapshotTransferResumes(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		const size = 100 * segment // of the snapshot, and a little more
 		c := nodetest.Start(t, nodetest.Config{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -72,12 +73,16 @@ func anything(vfs.Op) bool   { return true }         // like an unreachable file
 func TestLeaderWithStalledDiskResigns(t *testing.T) {
 	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
+	t.Parallel()
 	for name, keeps := range map[string]func(vfs.Op) bool{
 		"fsync hangs":              syncs,
 		"all writes hang":          changes,
 		"all disk operations hang": anything,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "all writes hang" {
+				batontest.Exhaustive(t, "waits for the same timeouts as the other cases")
+			}
 			t.Parallel() // every step waits for a timeout
 			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
@@ -128,6 +133,7 @@ func awaitClientPortClosed(t *testing.T, c *nodetest.Cluster, id string) {
 func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
+	t.Parallel()
 	for name, keeps := range map[string]func(vfs.Op) bool{
 		"fsync hangs":              syncs,
 		"all writes hang":          changes,

@@ -13,6 +13,7 @@ import (
 // The data directory of one of three members serves as a single node under another ZooKeeper path.
 // It then rejoins the original cluster without conversion.
 func TestMemberRunsStandaloneAndRejoins(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		orders := c.Traffic("orders")

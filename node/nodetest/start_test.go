@@ -13,6 +13,7 @@ import (
 )
 
 func TestStartErrorMessages(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{Nodes: 1})
 		taken := memnet.Listen(t)

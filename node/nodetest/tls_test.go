@@ -30,6 +30,7 @@ func issueNodeCertificates(t *testing.T) (*certs.Authority, map[string]string) {
 
 // Two rolling restarts enable TLS while the cluster serves.
 func TestRollingMigrationToTLS(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		_, dirs := issueNodeCertificates(t)
 		c := nodetest.Start(t, nodetest.Config{})
@@ -54,6 +55,7 @@ func TestRollingMigrationToTLS(t *testing.T) {
 }
 
 func TestClusterWithTLS(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		a, dirs := issueNodeCertificates(t)
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})

@@ -16,6 +16,7 @@ import (
 
 // The leader's view of the cluster znode lags behind recent writes, such as a membership change.
 func TestTransferRetriesAfterVersionConflict(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{})
 		c.StartNodes(c.IDs()...)
@@ -50,6 +51,7 @@ func TestTransferRetriesAfterVersionConflict(t *testing.T) {
 
 // A client distinguishes a stale leader from a new one by the epoch in CONNECTED.
 func TestConnectedReportsEpoch(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader := c.Healthy()

@@ -30,6 +30,7 @@ func createZnode(t *testing.T, c *nodetest.Cluster, name, data string, mode zkcl
 }
 
 func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		const data = `{"version":5,"clusterId":"c","replicas":3,"members":{"n2":{"incarnation":"i"}}}`
 		c := nodetest.New(t, nodetest.Config{})
@@ -51,6 +52,7 @@ func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
 
 // The other node claims the ID of a member, and claims to be the leader.
 func TestMemberOfAnotherVersionIsIgnored(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{})
 		createZnode(t, c, "0",
@@ -77,6 +79,7 @@ func (p *rejoinProcess) Check(ctx context.Context, running node.Predecessor) err
 func (p *rejoinProcess) Kill(time.Duration) {}
 
 func TestRestartIsRefusedUnlessTheNodeWouldRejoin(t *testing.T) {
+	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{})
 		cfg := c.NodeConfig("n1")
