@@ -19,10 +19,14 @@ import (
 // Every confirmed proposal must be in the log of every later leader, in the order of confirmation.
 // BATON_SEED repeats a run as far as goroutine scheduling allows.
 func TestNothingCommittedIsLost(t *testing.T) {
-	batontest.Long(t, "runs a cluster in real time")
+	batontest.Long(t, "checks the whole log after each of many elections")
 	memnet.Test(t, func(t *testing.T) {
 		h := newHistory(t)
-		until := time.Now().Add(3 * time.Second)
+		duration := 750 * time.Millisecond
+		if batontest.ExhaustiveEnabled() {
+			duration = 3 * time.Second
+		}
+		until := time.Now().Add(duration)
 		for epoch := record.Epoch(1); time.Now().Before(until) || h.reports() == 0; epoch++ {
 			h.elect(epoch)
 			h.work()

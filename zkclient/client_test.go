@@ -41,7 +41,7 @@ func real(t testing.TB) string {
 
 // follower is a server of a real ensemble that is not its leader.
 func follower(t testing.TB) string {
-	batontest.Long(t, "starts three Java processes")
+	batontest.Exhaustive(t, "starts three Java processes")
 	for _, s := range ensembletest.Start(t, 3).Servers() {
 		if s.Mode() == fourletter.ModeFollower {
 			return s.Address

@@ -31,7 +31,8 @@ import (
 // can still take another course, because the broker's goroutines run concurrently within a step.
 func TestRandomOperationsMatchModel(t *testing.T) {
 	seed := batontest.Seed(t)
-	for run := 0; run < 100 && !t.Failed(); run += batontest.Stride(25) {
+	runs := 100 / batontest.ExhaustiveStride(3)
+	for run := 0; run < runs && !t.Failed(); run += batontest.Stride(9) {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newModelRun(t, rand.New(rand.NewPCG(seed, uint64(run))))

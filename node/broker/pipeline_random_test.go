@@ -23,7 +23,8 @@ import (
 // starts only when everything else waits. Every job must arrive, and the store must stay within its bound.
 func TestRandomPipelinesDrain(t *testing.T) {
 	seed := batontest.Seed(t)
-	for run := 0; run < 300 && !t.Failed(); run += batontest.Stride(75) {
+	runs := 300 / batontest.ExhaustiveStride(5)
+	for run := 0; run < runs && !t.Failed(); run += batontest.Stride(15) {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				newPipeline(t, rand.New(rand.NewPCG(seed, uint64(run)))).run()

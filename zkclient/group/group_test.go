@@ -58,7 +58,7 @@ func real(t testing.TB) string {
 
 // oneOfThree is a server of a real ensemble.
 func oneOfThree(t testing.TB) string {
-	batontest.Long(t, "starts three Java processes")
+	batontest.Exhaustive(t, "starts three Java processes")
 	return ensembletest.Start(t, 3).Addresses()[0]
 }
 

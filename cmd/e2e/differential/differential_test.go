@@ -3,6 +3,7 @@ package differential
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,7 +30,7 @@ import (
 )
 
 var (
-	programs = flag.Int("programs", 8*len(families), "number of programs")
+	programs = flag.Int("programs", 0, "number of programs; 0 means 4 per family, or 8 with BATON_EXHAUSTIVE=1")
 	first    = flag.Int("first", 0, "number of the first program")
 	workers  = flag.Int("workers", 32, "number of programs that run concurrently in each setup")
 )
@@ -66,8 +67,9 @@ func TestRandomProgramsBehaveAsOnActiveMQ(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "baton")
 	runCommand(t, "go", "build", "-o", binary, "../../baton")
 
+	count := cmp.Or(*programs, 8/batontest.ExhaustiveStride(2)*len(families))
 	numbers := map[setup][]int{}
-	for number := *first; number < *first+*programs; number++ {
+	for number := *first; number < *first+count; number++ {
 		s := familyOf(number).setup
 		numbers[s] = append(numbers[s], number)
 	}
@@ -237,7 +239,11 @@ func startBrokers(t *testing.T, s setup, binary, agent string) (activeMQ, baton 
 	if s.StoreLimit > 0 {
 		// ActiveMQ has no time limit that a longer period could reach.
 		activeMQ.store = startLimitedStore(t, activeMQ.stomp, s.StoreLimit, time.Second)
-		baton.store = startLimitedStore(t, baton.stomp, s.StoreLimit, beyondDefaultWait)
+		hold := time.Second
+		if batontest.ExhaustiveEnabled() {
+			hold = beyondDefaultWait
+		}
+		baton.store = startLimitedStore(t, baton.stomp, s.StoreLimit, hold)
 	}
 	return activeMQ, baton
 }

@@ -14,7 +14,7 @@
 // The JMS clients are ActiveMQ's own, and run in testdata/Agent.java. To run more programs:
 //
 //	eval "$(.ci/setup --env)"
-//	BATON_TESTS=all BATON_SEED=7 go test ./cmd/e2e/differential -v -timeout 0 -programs 2000
+//	BATON_TESTS=all BATON_EXHAUSTIVE=1 BATON_SEED=7 go test ./cmd/e2e/differential -v -timeout 0 -programs 2000
 //
 // A failure prints the program and its number. The flags -first N -programs 1 repeat it.
 package differential

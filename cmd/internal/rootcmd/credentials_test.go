@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -233,7 +235,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 		reply, _ := bufio.NewReader(target).ReadString(0)
 		require.Contains(t, reply, "CONNECTED")
 	}
-	for _, c := range credentials {
+	for i, c := range credentials {
 		flags, files := connection, certs.Files{CA: "prod/ca.crt"}
 		switch {
 		case c.certDir != "":
@@ -243,7 +245,12 @@ func TestCredentialsAndRoles(t *testing.T) {
 		case c.Token != "":
 			flags = asAdmin
 		}
-		for name, command := range adminCommands {
+		for j, name := range slices.Sorted(maps.Keys(adminCommands)) {
+			// Outside the exhaustive run, a role runs each command with either its password or its certificate.
+			if (i+j)%batontest.ExhaustiveStride(2) != 0 {
+				continue
+			}
+			command := adminCommands[name]
 			require.NoError(t, os.RemoveAll("out"))
 			if strings.HasPrefix(name, "queue") { // some commands skip a missing or empty queue
 				_, err := publisher.Publish(t.Context(), "q", adminapi.Publish{Text: "x"})

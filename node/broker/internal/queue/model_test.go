@@ -235,7 +235,7 @@ func (m *model) endTransaction() {
 // preserved, and all messages are eventually consumed.
 func TestQueueMatchesModel(t *testing.T) {
 	seed := batontest.Seed(t)
-	runs := 300
+	runs := 300 / batontest.ExhaustiveStride(3)
 	if !batontest.LongEnabled() {
 		runs = 12
 	}
