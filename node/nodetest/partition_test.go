@@ -42,6 +42,9 @@ func TestLeaderPartitionedFromFollowers(t *testing.T) {
 		"connections are reset":              tcpproxy.PartitionReset,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if mode != tcpproxy.PartitionSilent {
+				batontest.Exhaustive(t, "repeats the test with another type of partition")
+			}
 			t.Parallel()
 			memnet.Test(t, func(t *testing.T) {
 				c := startPartitionable(t)
@@ -125,6 +128,9 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 		"traffic to the follower is dropped":   tcpproxy.PartitionToDialler,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if mode != tcpproxy.PartitionToDialler {
+				batontest.Exhaustive(t, "repeats the test with another type of partition")
+			}
 			t.Parallel()
 			memnet.Test(t, func(t *testing.T) {
 				c := startPartitionable(t)
