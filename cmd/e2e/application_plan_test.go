@@ -44,7 +44,7 @@ const (
 	appCommitWithoutSends appPattern = "commit without sends"
 )
 
-// appPatterns holds the patterns of consecutive seeds. Its length is at most appSeeds, so the default run has
+// appPatterns holds the patterns of consecutive seeds. Its length is at most appSeeds, so the exhaustive run has
 // every pattern. The length is odd, so each pattern occurs in both modes of the broker.
 var appPatterns = [...]appPattern{"none", appShrinkingTransaction, appLateAck, appNonPersistent, "none", appCommitWithoutSends, "none"}
 

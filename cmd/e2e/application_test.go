@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	appSeeds = 7 // number of seeds without BATON_APPLICATION_SECONDS
+	appSeeds = 7 // number of seeds of the exhaustive run
 
 	// appStallTime is how long the pipeline may make no progress after the faults. It is shorter than the
 	// default of limits.wait, so a send that continues only after its timeout counts as stuck.
@@ -53,7 +53,11 @@ func TestApplication(t *testing.T) {
 		java[profile] = javac(t, filepath.Join("testdata", "application"), profile)
 	}
 
-	batontest.RunSeeds(t, appSeeds, "BATON_APPLICATION_SECONDS", func(t *testing.T, seed uint64) {
+	seeds := 2
+	if batontest.ExhaustiveEnabled() {
+		seeds = appSeeds
+	}
+	batontest.RunSeeds(t, seeds, "BATON_APPLICATION_SECONDS", func(t *testing.T, seed uint64) {
 		plan := newAppPlan(seed)
 		t.Logf("repeat with: BATON_TESTS=all BATON_SEED=%d BATON_APPLICATION_SECONDS=0 go test ./cmd/e2e -run '^TestApplication$'\n%s",
 			seed, plan)

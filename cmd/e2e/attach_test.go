@@ -21,6 +21,7 @@ import (
 // TestAttachReadOnlyAndWithActions attaches to a running cluster without and with --allow-actions.
 func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
 	cl := launch(t, func(c *cluster.Config) { c.NodeArgs = []string{"--admin-token-file", token} })
@@ -67,6 +68,7 @@ func up(c *cluster.Cluster) (out []string) {
 // shows its znodes.
 func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()
@@ -105,6 +107,7 @@ func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 // The console finds the nodes through the addresses that an earlier session cached.
 func TestAttachWithoutZooKeeper(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	cl := launch(t, nil)
 	args := []string{"attach", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath()}
 	state := t.TempDir()

@@ -19,6 +19,7 @@ import (
 // cluster rejects nodes of the old cluster.
 func TestBackupAndRestore(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
+	t.Parallel()
 	c := launch(t, nil)
 	sent, stop := produce(t, c, "q", 4)
 	await(t, "some are stored", func() bool { return sent.receipts() > 500 })

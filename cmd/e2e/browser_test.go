@@ -118,6 +118,7 @@ func (b *browser) counter(id string) int {
 
 func TestBrowserExampleSurvivesFailover(t *testing.T) {
 	batontest.Long(t, "starts Chromium and a cluster")
+	t.Parallel()
 	page := startBrowser(t)
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.BrowserExample = docs.BrowserExample

@@ -131,6 +131,7 @@ func (d watchedDemo) countNoLimitEvents() (n int) {
 
 func TestCatchUpLimitEndsEarly(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	d := launchWatchedDemo(t)
 	leader := d.untilHealthy().Leader
 	followers := slices.DeleteFunc(d.c.NodeNames(), func(n string) bool { return n == leader })

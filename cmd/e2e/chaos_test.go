@@ -26,6 +26,7 @@ import (
 // confirmed message may be lost.
 func TestChaosRunsEveryVerb(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	dir := t.TempDir()
 	file := filepath.Join(dir, "run.recording")
@@ -111,6 +112,7 @@ func TestChaosListsItsVerbs(t *testing.T) {
 // recovery step must produce a leader.
 func TestChaosForecastsMatchOutcomes(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	start(t, "demo", "--headless", "--for", "1h", "--base-port", base, "--data-dir", memoryDir(t))
 	chaos := func(words string) outcome {
@@ -187,6 +189,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 // The nodes cannot distinguish an injected kill from a crash, so the demo must tell them.
 func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	port := strconv.Itoa(clustertest.FreeBase(t))
 	start(t, "demo", "--headless", "--for", "1h", "--base-port", port, "--data-dir", memoryDir(t), "--election-timeout", silence.String())
 	type status struct {

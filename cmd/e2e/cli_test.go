@@ -148,6 +148,7 @@ func TestConcurrentDemosUseSeparatePortsAndPaths(t *testing.T) {
 
 func TestConfigFile(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	run := func(t *testing.T, text string, env []string, args ...string) outcome {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
@@ -209,6 +210,7 @@ func TestConfigFile(t *testing.T) {
 
 func TestPortsInUseAreReported(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	at := takenPort(t)
 	t.Run("node", func(t *testing.T) {
 		for _, flag := range []string{"--listen-stomp", "--listen-repl", "--listen-admin"} {
@@ -265,6 +267,7 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 
 func TestCommandsOnALiveCluster(t *testing.T) {
 	batontest.Long(t, "runs every command")
+	t.Parallel()
 	c := launch(t, nil)
 	at := []string{"--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath()}
 	run := func(t *testing.T, in string, args ...string) outcome {
@@ -507,6 +510,7 @@ func statusJSON(t *testing.T, o outcome, code int) status {
 
 func TestZooKeeperCommand(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	p := start(t, "dev", "zookeeper", "--listen", "127.0.0.1:0", "--data-dir", t.TempDir())
 	at, ok := strings.CutPrefix(p.line(t), "listening on ")
 	require.True(t, ok)
@@ -537,6 +541,7 @@ func TestDemoHeadless(t *testing.T) {
 // The README's first command shows a failover and a catch-up in one screen, also without a terminal.
 func TestDemoWithoutTerminalRunsTheTour(t *testing.T) {
 	batontest.Long(t, "runs a load for ten seconds")
+	t.Parallel()
 	o := baton(t, "", "demo", "--election-timeout", silence.String(), "--data-dir", memoryDir(t),
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)

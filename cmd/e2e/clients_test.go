@@ -324,6 +324,7 @@ func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kill
 // TestClientExamples runs the producer and the consumer of each example through a leader kill.
 func TestClientExamples(t *testing.T) {
 	batontest.Long(t, "launches a cluster per example")
+	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) example{
 		"Python from Debian": pythonExample,
 		"Python from PyPI":   pyPIExample,
@@ -338,21 +339,23 @@ func TestClientExamples(t *testing.T) {
 			e.consume(t, c, e.produce(t, c), 1)
 		})
 	}
-	t.Run("Python with mutual TLS", func(t *testing.T) {
-		e := pythonExample(t)
-		dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
-		e.tlsDir = filepath.Join(dir, "operator")
-		c := launch(t, func(cfg *cluster.Config) {
-			cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--plain", "admin"}
-		})
-		e.consume(t, c, e.produce(t, c), 1)
+}
+
+func TestPythonExampleWithMutualTLS(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	e := pythonExample(t)
+	dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
+	e.tlsDir = filepath.Join(dir, "operator")
+	c := launch(t, func(cfg *cluster.Config) {
+		cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--plain", "admin"}
 	})
+	e.consume(t, c, e.produce(t, c), 1)
 }
 
 // TestSpringBoot runs the Spring Boot consumer through three leader kills, in the two listener
 // modes that the example does not use.
 func TestSpringBoot(t *testing.T) {
-	batontest.Long(t, "kills leaders of an application")
+	batontest.Exhaustive(t, "kills leaders of an application")
 	t.Parallel()
 	const kills = 3
 	e := springBootExample(t)

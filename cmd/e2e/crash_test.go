@@ -154,6 +154,7 @@ func chainsEqual(t *testing.T, c *cluster.Cluster) {
 
 func TestAllKilledAtOnceUnderLoad(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	c := launch(t, nil)
 	for round := range 3 {
 		queue := fmt.Sprintf("orders-%d", round)
@@ -277,6 +278,7 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 // quarantined.
 func TestDivergentLogTailIsQuarantined(t *testing.T) {
 	batontest.Long(t, "waits for elections")
+	t.Parallel()
 	c := launch(t, shortElectionTimeout(t))
 	old := leaderOf(t, c)
 	var address string

@@ -22,6 +22,7 @@ import (
 // epochs must keep increasing.
 func TestDemoReopensDataDirectory(t *testing.T) {
 	batontest.Long(t, "launches clusters")
+	t.Parallel()
 	dir := t.TempDir()
 	base := clustertest.FreeBase(t)
 	zk := "127.0.0.1:" + strconv.Itoa(base)

@@ -167,6 +167,7 @@ func TestNodeNotifiesServiceManager(t *testing.T) {
 // A queue alarm appears in the status, the queue list and the metrics.
 func TestQueueAlarmIsReportedConsistently(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.Policies = "destinations:\n  - match: /queue/orders.>\n    alarm: {messages: 1, no-consumer: true}\n"
 	})

@@ -20,6 +20,7 @@ import (
 // recovery, and the status must name the command.
 func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = t.TempDir() })
 	connection := []string{"--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath()}
 	run := func(args ...string) outcome {

@@ -12,6 +12,7 @@ import (
 
 func TestEndpointsReplaceZooKeeper(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	c := launch(t, nil)
 	leader := leaderOf(t, c)
 	admin := c.AdminAddresses()

@@ -19,6 +19,7 @@ import (
 // while.
 func TestDemoOnARealEnsemble(t *testing.T) {
 	batontest.Long(t, "starts three Java processes")
+	t.Parallel()
 	ensembletest.RequireInstalled(t)
 	o := batonWithin(t, 5*patience, nil, "", "demo", "--headless", "-o", "json", "--for", "14s", "--rate", "200", "--zk", "ensemble",
 		"--election-timeout", silence.String(),
@@ -48,6 +49,7 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 
 func TestZooKeeperCommandRunsRealServers(t *testing.T) {
 	batontest.Long(t, "starts three Java processes")
+	t.Parallel()
 	ensembletest.RequireInstalled(t)
 	base := ensembletest.FreeBase(t, 3)
 	p := start(t, "dev", "zookeeper", "--ensemble", "3", "--listen", "127.0.0.1:"+strconv.Itoa(base), "--data-dir", t.TempDir())

@@ -92,12 +92,19 @@ func (row *exhaustion) run(x *target) error {
 	return nil
 }
 
+// exhaustionExamples names the rows that run without BATON_EXHAUSTIVE=1.
+var exhaustionExamples = []string{"STOMP messages in transactions", "OpenWire consumers", "admin requests that never end"}
+
 // No operation of one user exhausts the memory of a node, stops another user, or keeps the next leader
 // from starting. Add a row for each new operation that retains memory or multiplies work.
 func TestExhaustion(t *testing.T) {
 	batontest.Long(t, "launches a node for each row")
+	t.Parallel()
 	for _, row := range slices.Concat(stompExhaustions, openWireExhaustions, adminExhaustions) {
 		t.Run(row.name, func(t *testing.T) {
+			if !slices.Contains(exhaustionExamples, row.name) {
+				batontest.Exhaustive(t, "fills the memory of a node")
+			}
 			t.Parallel()
 			args := append(smallLimits(), fmt.Sprintf("--store-limit=%dMiB", row.storeMiB))
 			if row.like != "" {
@@ -145,7 +152,7 @@ func TestExhaustion(t *testing.T) {
 
 // With the default limits, all operations together stay within --memory.
 func TestExhaustionTogether(t *testing.T) {
-	batontest.Long(t, "fills the memory of a node")
+	batontest.Exhaustive(t, "fills the memory of a node")
 	const (
 		memoryMiB       = 2048
 		scale           = memoryMiB / 256 // the repetitions of a row are sized for the shares of smallLimits

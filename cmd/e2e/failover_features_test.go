@@ -72,6 +72,7 @@ func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...
 // kills.
 func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 	batontest.Long(t, "kills leaders")
+	t.Parallel()
 	c := launch(t, nil)
 	const messages, kills = 600, 2
 	durable := []string{"activemq.subscriptionName:news", "selector:n >= 0"}
@@ -120,6 +121,7 @@ func TestDurableSubscriptionSurvivesFailovers(t *testing.T) {
 // the original queue and the cause.
 func TestRedeliveryCountSurvivesFailovers(t *testing.T) {
 	batontest.Long(t, "kills leaders")
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n- match: /queue/work\n  redelivery: {max: 3, delay: 10ms}\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--config", file} })
@@ -166,6 +168,7 @@ func TestRedeliveryCountSurvivesFailovers(t *testing.T) {
 
 func TestRedeliveredFlagIsSetAfterFailover(t *testing.T) {
 	batontest.Long(t, "kills a leader")
+	t.Parallel()
 	c := launch(t, nil)
 	sendAndSee := func(body string, want ...string) {
 		conn := connect(t, c)
@@ -267,6 +270,7 @@ func checkGroupOwners(t *testing.T, all []groupDelivery, from map[string]int) ma
 // one consumer, and one exclusive consumer receives all messages.
 func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 	batontest.Long(t, "kills leaders")
+	t.Parallel()
 	c := launch(t, nil)
 	p := connect(t, c)
 	const groups, messages = 4, 50
@@ -329,6 +333,7 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 // message is stored once.
 func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 	batontest.Long(t, "kills leaders")
+	t.Parallel()
 	c := launch(t, nil)
 	const rounds, ahead = 3, 200
 	for round := range rounds {
@@ -376,6 +381,7 @@ func TestResendAfterFailoverIsDeduplicated(t *testing.T) {
 // confirmed and dropped, and the requester repeats the request.
 func TestReplyToTemporaryQueueIsDroppedAfterFailover(t *testing.T) {
 	batontest.Long(t, "kills a leader")
+	t.Parallel()
 	c := launch(t, nil)
 	asks := connect(t, c)
 	consume(t, asks, "/temp-queue/mine")

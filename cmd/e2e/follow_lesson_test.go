@@ -252,8 +252,12 @@ func playKill(t *testing.T, nodes, stage int, role string) {
 // TestFollowLessonExplainsEveryKill kills every kind of node at every stage.
 func TestFollowLessonExplainsEveryKill(t *testing.T) {
 	batontest.Long(t, "launches a cluster per kill")
+	t.Parallel()
 	play := func(nodes, stage int, role string) {
 		t.Run(fmt.Sprintf("%d nodes, stage %d, %s", nodes, stage, role), func(t *testing.T) {
+			if stage != onMajority && (nodes > 3 || role != "leader") {
+				batontest.Exhaustive(t, "launches a cluster")
+			}
 			t.Parallel()
 			playKill(t, nodes, stage, role)
 		})
@@ -271,6 +275,7 @@ func TestFollowLessonExplainsEveryKill(t *testing.T) {
 
 func TestFollowLessonAcceptsOtherKills(t *testing.T) {
 	batontest.Long(t, "launches a cluster per case")
+	t.Parallel()
 	run := func(name string, play func(*testing.T, *learner)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

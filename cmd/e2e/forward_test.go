@@ -46,6 +46,7 @@ func fill(t *testing.T, s *clienttest.Server, queue string, n int) {
 
 func TestForward(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	t.Run("a message is acknowledged after all targets confirm it", func(t *testing.T) {
 		from := brokerForTest(t)
 		a := brokerForTest(t)
@@ -127,6 +128,7 @@ func TestForward(t *testing.T) {
 // each command.
 func TestSendAndForwardSurviveFailover(t *testing.T) {
 	batontest.Long(t, "kills a leader")
+	t.Parallel()
 	const n = 600
 	c := launch(t, nil)
 	var lines strings.Builder
@@ -175,6 +177,7 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 // A message that is redelivered after a lost acknowledgement is printed once.
 func TestReceivePrintsEachMessageOnce(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	from := brokerForTest(t)
 	fill(t, from, "/queue/q", 300)
 	p := start(t, "receive", "q", "--uri", from.Addr(), "--count", "300")

@@ -16,6 +16,7 @@ import (
 
 func TestAttachedConsoleReportsClientImpact(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, nil)
 	leader := leaderOf(t, c)
 	dialSTOMP(t, client.Config{Addresses: c.StompAddresses(), ClientID: "all-nodes"})

@@ -42,6 +42,7 @@ func readBundle(t *testing.T, file string) map[string]string {
 
 func TestCommandsDuringAnIncident(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = append(cfg.NodeArgs, "--quorum-timeout", "200ms") })
 	env := []string{"XDG_STATE_HOME=" + t.TempDir(), "BATON_ZK=" + strings.Join(c.ZooKeeper(), ","), "BATON_ZK_PATH=" + c.ZKPath()}
 	run := func(line string) outcome { return batonWith(t, env, "", strings.Fields(line)...) }
@@ -104,6 +105,7 @@ func TestCommandsDuringAnIncident(t *testing.T) {
 
 func TestSupportBundleHasNoSecrets(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	dir := t.TempDir()
 	secretFile := func(name, content string) string {
 		file := filepath.Join(dir, name)

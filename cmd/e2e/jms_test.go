@@ -80,7 +80,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 
 // TestJMSProgramsOnActiveMQ runs the JMS programs against ActiveMQ as the reference.
 func TestJMSProgramsOnActiveMQ(t *testing.T) {
-	batontest.Long(t, "starts ActiveMQ")
+	batontest.Exhaustive(t, "starts ActiveMQ")
 	t.Parallel()
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
@@ -103,6 +103,9 @@ func TestJMSProgramsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
+			if client == "javax" {
+				batontest.Exhaustive(t, "repeats the programs with the older client")
+			}
 			t.Parallel()
 			c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
 			runJMS(t, client, openWire(c), uri(c), func() { failOver(t, c) }, jmsPrograms...)

@@ -23,6 +23,7 @@ import (
 // directory, and with a binary that is replaced.
 func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "Ann's [work] files")
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	require.NoError(t, os.Mkdir(dir, 0o700))
@@ -88,6 +89,7 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 
 func TestConsoleReportsAFailedStart(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	for _, c := range []struct {
 		script, want string
 		code         int
@@ -113,6 +115,7 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 // --rate raises its disk budget.
 func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	dir := t.TempDir()
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders",

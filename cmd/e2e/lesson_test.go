@@ -28,6 +28,7 @@ func startLessonArgs(t *testing.T, name string) []string {
 // The lesson receives the actions of the command palette. TestAllLessonsPassInOneDemo covers the other lessons.
 func TestLessonFollowsTheConsolesActions(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := openConsole(t, startLessonArgs(t, "catch-up")...)
 	c.untilMatch(enterHint("continue"))
 	c.typed(":hold-consumers\r")
@@ -49,6 +50,7 @@ func TestLessonFollowsTheConsolesActions(t *testing.T) {
 
 func TestOnCallInConsole(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := openConsole(t, append(startLessonArgs(t, "on-call"), "--seed", "5")...) // one follower loses ZooKeeper
 	c.enter("continue", "inject a hidden fault", "continue")
 	c.until("Every wrong action")
@@ -68,6 +70,7 @@ func TestOnCallInConsole(t *testing.T) {
 // TestLessonsHeadless checks the JSON results of the lessons that have other steps without a learner.
 func TestLessonsHeadless(t *testing.T) {
 	batontest.Long(t, "launches a cluster per lesson")
+	t.Parallel()
 	for _, name := range []string{"follow", "on-call"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,6 +105,7 @@ func TestLessonsHeadless(t *testing.T) {
 // Producers block on a full disk and continue afterwards. No message is lost.
 func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(),
 		"--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
@@ -118,6 +122,7 @@ func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 // With quorum_disk, confirmed messages survive a power loss of one node or of all nodes.
 func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
+	t.Parallel()
 	for name, faults := range map[string]string{
 		"one node loses power": "power-loss:n2@1s,start:n2@4s",
 		"all nodes lose power": "blackout@1s,restart@4s",
@@ -141,6 +146,7 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 // The recording of a headless run can be reported and replayed.
 func TestDemoRecordingReportAndReplay(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "run.recording")
 	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(),
 		"--fault", "kill-leader@1s,restart@2s", "--record", file,
@@ -205,6 +211,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 // its handout show the same two results.
 func TestLessonsCompareSyncModes(t *testing.T) {
 	batontest.Long(t, "launches a cluster per lesson")
+	t.Parallel()
 	for name, weakMode := range map[string]string{"partition": "local_disk", "power-loss": "quorum_mem"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -90,6 +90,7 @@ func queueLimit(messages int) string {
 
 func TestReloadedLimitsReleaseWaitingSends(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launchWithLimits(t, "store-limit: 64KiB\n")
 	epoch := c.leaderStatus().Epoch
 	requireReceipt := func(conn *stomptest.Conn) {
@@ -132,6 +133,7 @@ func TestReloadedLimitsReleaseWaitingSends(t *testing.T) {
 
 func TestPlannedLeaderChangesReportDiscardedSends(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launchWithLimits(t, queueLimit(1))
 	require.NoError(t, connect(t, c.Cluster).Request("SEND", "fills the queue", "destination:/queue/q"))
 	require.NotContains(t, c.run("cluster restart --dry-run").stdout, "discard")

@@ -17,6 +17,7 @@ import (
 // cluster.
 func TestLimitsAreConfigurable(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("max-body: 1KiB\nmax-subscriptions: 2\nmax-transaction-size: 2KiB\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) {

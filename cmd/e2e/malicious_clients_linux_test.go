@@ -160,6 +160,7 @@ func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 // segments, accept a follower, reconnect to ZooKeeper and serve the admin API.
 func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	const limit = 420
 	c := launch(t, func(cfg *cluster.Config) {
 		limited := filepath.Join(t.TempDir(), "limited")

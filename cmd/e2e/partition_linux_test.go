@@ -42,7 +42,7 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 		from, to bool
 	}{{"silent and deaf", true, true}, {"silent", true, false}, {"deaf", false, true}} {
 		first := h.awaitSeparateLeaders()
-		for i := range 3 {
+		for i := 0; i < 3; i += batontest.ExhaustiveStride(3) { // the first host leads
 			h.silence(c, 1+(first-1+i)%3, way.what, way.from, way.to)
 		}
 	}

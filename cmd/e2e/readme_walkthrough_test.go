@@ -17,6 +17,7 @@ import (
 // and checks the screen after each key.
 func TestReadmeConsoleWalkthrough(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
 	_, section, ok := strings.Cut(string(readme), "## Watch a failover\n")

@@ -178,6 +178,7 @@ func TestNodeRestartsItself(t *testing.T) {
 // A node of a demo keeps watching its parent after it has restarted itself.
 func TestDemoNodeRestartsItself(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, nil)
 	require.NoError(t, c.WaitHealthy(within(t)))
 	o := baton(t, "", "node", "restart", leaderOf(t, c), "--yes", "--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath())

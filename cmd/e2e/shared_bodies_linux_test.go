@@ -213,6 +213,7 @@ func expectFanOut(t *testing.T, addresses []string, want ...[]string) {
 // restore. Acknowledged references do not return.
 func TestSharedBodiesSurviveSnapshotRebuildAndRestore(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
+	t.Parallel()
 	c := launch(t, compactEarly)
 	conns := subscribeToFanOut(t, c.StompAddresses())
 	producer := connect(t, c)

@@ -34,6 +34,7 @@ func (b *testBroker) send(t *testing.T, to string, n int) {
 
 func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	for name, c := range map[string]struct {
 		subscription []client.Option // nil means no subscriber
 		toQueue      string
@@ -95,6 +96,7 @@ func startTopicShovel(t *testing.T, source *testBroker, args ...string) *topicSh
 // The output is not read until all messages are published, so the backlog exceeds the limit.
 func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	const messages = 500
 	for action, complete := range map[policy.Action]bool{policy.DropOldest: true, policy.Disconnect: false} {
 		t.Run(string(action), func(t *testing.T) {

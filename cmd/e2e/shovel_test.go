@@ -115,6 +115,7 @@ func succeeds(t *testing.T, args ...string) outcome {
 // All trips happen within the deduplication window of both brokers.
 func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	for name, command := range shovelCommands {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -172,6 +173,7 @@ func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 
 func TestShovelPreservesMetadata(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	maxRedeliveries := func(n int) func(*broker.Config) {
 		return func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = n, 0 })
@@ -511,6 +513,7 @@ var shovelEngines = map[string]func(ctx context.Context, from, to *testBroker, v
 // same run has to complete the work. After a crash a new run has to.
 func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	for protocol, engine := range shovelEngines {
 		for _, crash := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s crash=%v", protocol, crash), func(t *testing.T) {

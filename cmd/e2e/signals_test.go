@@ -31,6 +31,7 @@ func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string
 // A process that nohup starts with SIGHUP ignored survives the loss of its terminal.
 func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	nohup := func(args ...string) *process {
 		return startCommand(t, exec.Command("/bin/sh",
 			append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
@@ -53,6 +54,7 @@ func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 // A node keeps running after the reader of its log exits.
 func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	args, stomp, admin := singleNodeArgs(t, zooKeeper(t))
 	log, end, err := os.Pipe()
 	require.NoError(t, err)
@@ -76,6 +78,7 @@ func TestNodeSurvivesClosedLogPipe(t *testing.T) {
 // A command exits without an error message when the reader of its output exits.
 func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	out, end, err := os.Pipe()
 	require.NoError(t, err)
 	out.Close()
@@ -91,6 +94,7 @@ func TestCommandExitsQuietlyOnClosedPipe(t *testing.T) {
 // The console can be suspended and resumed repeatedly under a shell.
 func TestConsoleResumesAfterStopSignal(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	defer zk.Close()
@@ -157,6 +161,7 @@ func (c *console) awaitModes(on bool) {
 // Messages that are still queued when the benchmark is interrupted are not lost.
 func TestInterruptedBenchCatchUpReportsNoLoss(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	cmd := command("bench", "catchup", "--bytes", "16MiB", "--for", "1s",
 		"--data-dir", memoryDir(t), "--base-port", fmt.Sprint(clustertest.FreeBase(t)))
 	stderr, err := cmd.StderrPipe()

@@ -37,6 +37,7 @@ func TestSTOMPCompatibilityOnActiveMQ(t *testing.T) {
 // the configuration file.
 func TestActiveMQCompatibilitySetting(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n  - match: /queue/like.>\n    prefetch: 7\nlike: activemq\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--config", file} })

@@ -104,6 +104,7 @@ func skipWithoutStrace(t *testing.T) {
 // call it, except that goleveldb syncs its manifest when ZooKeeper starts.
 func TestOnlyATemporaryDemoAvoidsFullSyncs(t *testing.T) {
 	batontest.Long(t, "launches clusters")
+	t.Parallel()
 	skipWithoutStrace(t)
 	const demo = "demo --headless --nodes 1 --for 1s --rate 20"
 	nodeSync := regexp.MustCompile(`fsync\(\d+<[^>]*/n1[/>]`)
@@ -133,6 +134,7 @@ func TestOnlyATemporaryDemoAvoidsFullSyncs(t *testing.T) {
 
 func TestCommandsSyncTheirFiles(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	skipWithoutStrace(t)
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)

@@ -47,6 +47,7 @@ func startSingleNode(t *testing.T, flags ...string) (at []string) {
 // for the operation's own reason.
 func TestEveryCommandWithAToken(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	dir := t.TempDir()
 	token := filepath.Join(dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
@@ -124,6 +125,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 // The address 0.0.0.0 reaches this machine, but it is not a loopback address.
 func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
 	port := strconv.Itoa(clustertest.FreeBase(t))

@@ -25,6 +25,7 @@ func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
 	baton(t, "", "dev", "torture", "--subscriptions", "4001").refused(t, exitUsage, "subscriptions", "0 to 4000")
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 
 	// Every run must pass. On a busy machine, a short round can end before the clients have used every
 	// feature, so the test repeats such a run with a longer round.
@@ -88,6 +89,7 @@ func TestTortureWithStorageFaults(t *testing.T) {
 	baton(t, "", "dev", "torture", "--storage-faults=false", "--fault", "flip-log:n1@1s").refused(t, exitUsage,
 		"--storage-faults", "random plans")
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "-o", "json", "--data-dir", memoryDir(t),
 		"--fault", "stray-files@1s,stop:n3@1s,kill-all@5s,flip-tail:n1@5s,flip-tail:n2@5s,start:n1@5s,start:n3@5s,restart@8s",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
@@ -110,6 +112,7 @@ type tortureFaults struct {
 
 func TestTortureInjectsPendingFaults(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	o := baton(t, "", "dev", "torture", "--for", "1ms", "--round", "1s", "-o", "json", "--data-dir", memoryDir(t),
 		"--fault", "kill:n3@500ms,restart@2s", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
@@ -121,6 +124,7 @@ func TestTortureInjectsPendingFaults(t *testing.T) {
 
 func TestTortureReportsPendingFaultsWhenInterrupted(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	report, err := torture.Run(ctx, torture.Config{

@@ -12,6 +12,7 @@ import (
 // TestTrace follows a message through a real cluster.
 func TestTrace(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	cl := launch(t, nil)
 	o := baton(t, "", "trace", "--zk", strings.Join(cl.ZooKeeper(), ","), "--zk-path", cl.ZKPath())
 	require.Zero(t, o.code, o.stderr)

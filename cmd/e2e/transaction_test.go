@@ -68,6 +68,7 @@ func moveOne(conn *stomptest.Conn, to []string) error {
 // kills. Each target queue must contain every message once.
 func TestTransactionsAreAtomicAcrossFailovers(t *testing.T) {
 	batontest.Long(t, "kills leaders")
+	t.Parallel()
 	c := launch(t, nil)
 	const messages = 3000
 	to := []string{"left", "right"}

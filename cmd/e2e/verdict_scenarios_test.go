@@ -106,8 +106,6 @@ type scenario struct {
 	rehearsals int
 	// servers is the size of a real ZooKeeper ensemble. Zero selects the embedded server.
 	servers int
-	// exhaustive is true if the scenario runs only with BATON_EXHAUSTIVE=1.
-	exhaustive bool
 }
 
 func (s scenario) name() string {
@@ -117,6 +115,9 @@ func (s scenario) name() string {
 	}
 	return name
 }
+
+// exampleScenarios names the scenarios that run without BATON_EXHAUSTIVE=1.
+var exampleScenarios = []string{"cut:leader", "fill-disk:follower", "kill-zookeeper", "pause:follower+pause:other-follower"}
 
 // singleFaults returns a scenario for each fault of the demo and each role of its target.
 func singleFaults() []scenario {
@@ -129,7 +130,6 @@ func singleFaults() []scenario {
 		default:
 			onLeader := scenario{faults: []string{v.Name + ":" + fault.LeaderNode}}
 			onFollower := scenario{faults: []string{v.Name + ":" + fault.FollowerNode}}
-			onFollower.exhaustive = !effects[v.Name].loses
 			all = append(all, onLeader, onFollower)
 		}
 	}
@@ -163,15 +163,15 @@ var combinedFaults = []scenario{
 
 	// A fault that the user requested leaves no problem, however often it occurs.
 	{faults: []string{"kill:leader"}, rehearsals: 3},
-	{faults: []string{"kill:follower"}, rehearsals: 3, exhaustive: true},
-	{faults: []string{"cut:leader"}, rehearsals: 3, exhaustive: true},
+	{faults: []string{"kill:follower"}, rehearsals: 3},
+	{faults: []string{"cut:leader"}, rehearsals: 3},
 }
 
 // ensembleFaults returns the scenarios for an ensemble of three ZooKeeper servers.
 func ensembleFaults() []scenario {
 	var all []scenario
 	add := func(faults ...string) {
-		all = append(all, scenario{faults: faults, servers: 3, exhaustive: true})
+		all = append(all, scenario{faults: faults, servers: 3})
 	}
 	for _, name := range zooKeeperFaults() {
 		add(name + ":" + fault.LeaderNode)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
@@ -42,24 +40,18 @@ func TestVerdictAgreesWithReality(t *testing.T) {
 	if os.Getenv(childTest) != "" {
 		run = func(t *testing.T, s scenario) { startTrial(t, s).run() }
 	}
-	// With t.Parallel, the subtests would keep the other tests of the package waiting.
-	var trials errgroup.Group
-	trials.SetLimit(flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int))
 	for _, s := range slices.Concat(combinedFaults, singleFaults(), ensembleFaults()) {
-		if s.exhaustive && os.Getenv("BATON_EXHAUSTIVE") != "1" {
-			continue
-		}
-		trials.Go(func() error {
-			t.Run(s.name(), func(t *testing.T) {
-				if s.servers > 0 {
-					ensembletest.RequireInstalled(t)
-				}
-				run(t, s)
-			})
-			return nil
+		t.Run(s.name(), func(t *testing.T) {
+			if !slices.Contains(exampleScenarios, s.name()) {
+				batontest.Exhaustive(t, "launches a cluster")
+			}
+			if s.servers > 0 {
+				ensembletest.RequireInstalled(t)
+			}
+			t.Parallel()
+			run(t, s)
 		})
 	}
-	require.NoError(t, trials.Wait())
 }
 
 // runInChildProcess runs the current subtest in a new process. The proxies of a cluster run in the

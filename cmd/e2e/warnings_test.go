@@ -29,6 +29,7 @@ var (
 // A start logs no warning or error. A kill, a stop, a transfer and a ZooKeeper failover log only those that are true.
 func TestLogHasNoFalseWarnings(t *testing.T) {
 	batontest.Long(t, "starts three Java processes")
+	t.Parallel()
 	ensembletest.RequireInstalled(t)
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.DataDir = memoryDir(t)

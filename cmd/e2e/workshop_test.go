@@ -101,14 +101,17 @@ func proportionalSetSize(t *testing.T, pid int) int64 {
 	return sum
 }
 
-// Ten participants each get a cluster and kill its leader in a lesson. No message is lost, and the
-// total memory stays below 2 GiB.
-func TestWorkshopRunsTenSeats(t *testing.T) {
-	batontest.Long(t, "launches twenty clusters")
-	const seats = 10
+// Each participant gets a cluster and kills its leader in a lesson. No message is lost, and the
+// memory stays below 2 GiB per ten seats.
+func TestWorkshopRunsAllSeats(t *testing.T) {
+	batontest.Long(t, "launches two clusters per seat")
+	seats := 2
+	if batontest.ExhaustiveEnabled() {
+		seats = 10
+	}
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	w := start(t, "workshop", "--seats", strconv.Itoa(seats), "--serve", "127.0.0.1:0")
-	require.Contains(t, w.line(t), "10 seats: up to 1500 MiB")
+	require.Contains(t, w.line(t), fmt.Sprintf("%d seats: up to %d MiB", seats, 150*seats))
 	var port string
 	_, err := fmt.Sscanf(w.line(t), "ssh -p %s NAME@127.0.0.1", &port)
 	require.NoError(t, err)
@@ -134,7 +137,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 	}
 	used := proportionalSetSize(t, w.cmd.Process.Pid)
 	t.Logf("%d seats use %d MiB", seats, used>>20)
-	require.Less(t, used, int64(2<<30))
+	require.Less(t, used, int64(seats)*(2<<30)/10)
 
 	_, c, err := logIn("127.0.0.1:"+port, "one-too-many")
 	require.NoError(t, err)
@@ -161,6 +164,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 // the answer, which determines the score.
 func TestViewersVoteOverSSH(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
+	t.Parallel()
 	c := openConsole(t, append(startLessonArgs(t, "transfer"), "--serve", "127.0.0.1:0")...)
 	port := c.untilMatch(sshCommand)[1]
 	c.enter("continue")
@@ -196,6 +200,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 // the demo with the trainer.
 func TestViewerSeesTheLessonsOwnCluster(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
+	t.Parallel()
 	c := openConsole(t, append(startLessonArgs(t, "follow"), "--serve", "127.0.0.1:0")...)
 	c.until("let the producer send A") // enter has no effect until the step offers its action
 	c.typed("t")

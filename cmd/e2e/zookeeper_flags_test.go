@@ -17,6 +17,7 @@ import (
 // regardless of the source of the setting.
 func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	zk := zooKeeper(t)
 	args, stomp, _ := singleNodeArgs(t, zk+"/brokers/east")
 	start(t, append(args, "--zk-path", "/orders")...)
@@ -55,6 +56,7 @@ func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 // The nodes and all commands accept the same password file.
 func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	batontest.Long(t, "starts servers")
+	t.Parallel()
 	zk, dir := zooKeeper(t), t.TempDir()
 	secret := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
