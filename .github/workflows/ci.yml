@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   check:
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [lint, debian, race, tests]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
@@ -22,7 +26,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade test builds the last release tag
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.job }}
 
   macos:
     runs-on: macos-latest
