@@ -18,11 +18,11 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/internal/fdlimit"
-	"baton/node/internal/selfcheck"
 	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl"
 	"baton/repl/quorum"
+	"baton/repl/selfcheck"
 	"baton/repl/stall"
 	"baton/repl/tracker"
 	"baton/store"

@@ -8,8 +8,8 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/internal/fdlimit"
-	"baton/node/internal/selfcheck"
 	"baton/repl"
+	"baton/repl/selfcheck"
 	"baton/repl/stall"
 	"baton/store/record"
 	"baton/store/vfs"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/internal/selfcheck"
+	"baton/repl/selfcheck"
 	"baton/repl/stall"
 )
 
