@@ -17,18 +17,7 @@ import (
 const quarantineDir = "damaged-%d"
 
 // addLoss records that the log may have lost acknowledged batches. It widens m.Loss to cover l.
-func (m *Meta) addLoss(l record.Loss) {
-	// The node acknowledged nothing after the sealed epoch. That epoch therefore replaces an unknown
-	// epoch in the lower bound, and limits the epoch of the upper bound.
-	if l.Known.Epoch == record.UnknownEpoch {
-		l.Known.Epoch = m.Sealed
-	}
-	l.Possible.Epoch = min(l.Possible.Epoch, m.Sealed)
-
-	// The upper bound must not be below the lower bound.
-	l.Possible = l.Possible.Max(l.Known)
-	m.Loss = m.Loss.Merge(l)
-}
+func (m *Meta) addLoss(l record.Loss) { m.Loss = m.Loss.Add(l, m.Sealed) }
 
 // ClearLoss durably resets Meta.Loss. Call it only after the flushed log again contains every
 // committed batch that this node has acknowledged.

@@ -61,6 +61,21 @@ func (l Loss) Merge(o Loss) Loss {
 	return Loss{Known: l.Known.Max(o.Known), Possible: l.Possible.Max(o.Possible)}
 }
 
+// Add returns the bounds that cover l and a new loss of a node whose highest sealed epoch is sealed.
+// The bounds of the new loss may have the epoch [UnknownEpoch].
+func (l Loss) Add(loss Loss, sealed Epoch) Loss {
+	// The node acknowledged nothing after the sealed epoch. That epoch therefore replaces an unknown
+	// epoch in the lower bound, and limits the epoch of the upper bound.
+	if loss.Known.Epoch == UnknownEpoch {
+		loss.Known.Epoch = sealed
+	}
+	loss.Possible.Epoch = min(loss.Possible.Epoch, sealed)
+
+	// The upper bound must not be below the lower bound.
+	loss.Possible = loss.Possible.Max(loss.Known)
+	return l.Merge(loss)
+}
+
 // FlushedEnd returns the end of the part of the log that is on stable storage.
 // boundaries are the log's epoch boundaries in ascending order.
 func FlushedEnd(flush Position, boundaries []EpochBoundary) LogEnd {

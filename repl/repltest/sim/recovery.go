@@ -200,17 +200,7 @@ func (n *node) quarantineAtStart(firstInvalid int) {
 	d.moveLogAside()
 }
 
-// addLoss records a data loss, like store.Meta.addLoss.
-// The sealed epoch replaces an unknown epoch and caps the possible one, because the log cannot have had a
-// later epoch.
-func (d *disk) addLoss(loss record.Loss) {
-	if loss.Known.Epoch == record.UnknownEpoch {
-		loss.Known.Epoch = d.sealed
-	}
-	loss.Possible.Epoch = min(loss.Possible.Epoch, d.sealed)
-	loss.Possible = loss.Possible.Max(loss.Known)
-	d.loss = d.loss.Merge(loss)
-}
+func (d *disk) addLoss(loss record.Loss) { d.loss = d.loss.Add(loss, d.sealed) }
 
 func (d *disk) clearLoss() {
 	d.loss = record.Loss{}
