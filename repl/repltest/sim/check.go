@@ -244,6 +244,10 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 		c.sim.failf("%s and %s both commit in epoch %d", old.node.id, p.node.id, epoch)
 	}
 	c.commits[epoch] = p
+	if commit < l.epochEnd {
+		c.sim.failf("%s commits %d before its epoch-start record, which ends at %d", p.node.id, commit, l.epochEnd)
+	}
+	c.checkAcknowledged(l, c.sim.cfg.Policy, commit)
 	c.checkReplication(p, epoch, max(l.membership.Replicas, l.membership.Outgoing.Replicas), commit)
 
 	if history := c.historyOf(epoch); history > c.history {
@@ -303,53 +307,24 @@ func (c *checker) extendCommittedLog(p *process, epoch record.Epoch, commit reco
 func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int, commit record.Position) {
 	faults := c.sim.swarm
 	disksLoseData := faults.wipe || faults.power || faults.blackout || c.sim.cfg.Storage
-	if disksLoseData || c.epoch > epoch || c.sim.cfg.Bug != BugNone {
+	if disksLoseData || c.epoch > epoch {
 		return
 	}
 
 	last := p.node.disk.log[p.node.disk.entriesUpTo(commit)-1]
-	written, flushed := c.countFollowerCopies(p.node, last)
-	leaderFlushed := 0
-	if p.node.disk.flushEnd() >= commit {
-		leaderFlushed = 1
-	}
-
-	rules := []struct {
-		bit        quorum.Policy
-		have, need int
-	}{
-		{bit: quorum.LocalMem, have: 1, need: 1},
-		{bit: quorum.LocalDisk, have: leaderFlushed, need: 1},
-		{bit: quorum.RemoteMem, have: written, need: replicas / 2},
-		{bit: quorum.RemoteDisk, have: flushed, need: replicas / 2},
-		{bit: quorum.QuorumMem, have: 1 + written, need: quorum.Size(replicas)},
-		{bit: quorum.QuorumDisk, have: leaderFlushed + flushed, need: quorum.Size(replicas)},
-	}
-	policy := c.sim.cfg.Policy
-	for _, rule := range rules {
-		if policy&rule.bit != 0 && rule.have < rule.need {
-			c.sim.failf("%s commits %d under %s: %d replicas satisfy %s, %d required",
-				p.node.id, commit, policy, rule.have, rule.bit, rule.need)
-		}
-	}
-}
-
-// countFollowerCopies returns how many nodes other than the leader have written the entry, and how many have
-// flushed it.
-func (c *checker) countFollowerCopies(leader *node, e entry) (written, flushed int) {
+	var followers copies
 	for _, n := range c.sim.nodes {
 		d := n.disk
-		i := d.entriesUpTo(e.end) - 1 // index of the entry, if the log has it
-		hasEntry := i >= 0 && d.log[i].chain == e.chain
-		if n == leader || !hasEntry {
-			continue
-		}
-		written++
-		if d.flushed > i {
-			flushed++
+		i := d.entriesUpTo(last.end) - 1 // index of the entry, if the log has it
+		hasEntry := i >= 0 && d.log[i].chain == last.chain
+		if n != p.node && hasEntry {
+			followers.add(commit, d.end(), d.flushEnd())
 		}
 	}
-	return written, flushed
+	unmet := c.sim.cfg.Policy &^ satisfiedModes(replicas, p.node.ownCopy(commit), followers, true)
+	if unmet != 0 {
+		c.sim.failf("%s commits %d, but the disks of its followers (%+v) do not satisfy %s", p.node.id, commit, followers, unmet)
+	}
 }
 
 // onApply checks that only committed entries are applied.

@@ -32,7 +32,6 @@ const (
 	BugAckEarly                   // a follower acknowledges a flush before it completes
 	BugMemoryPosition             // a node publishes its received position instead of its durable position
 	BugWipedVotes                 // a replaced disk keeps its incarnation and its vote
-	BugCurrentVoters              // a leader uses the current voters in ZooKeeper instead of its epoch's voters
 	BugResume                     // a restarted leader continues to lead its epoch
 	BugNoRefusal                  // followers accept frames from epochs below their sealed epoch
 	BugCommitOld                  // records of earlier epochs are committed without one of the current epoch
@@ -55,7 +54,7 @@ const (
 )
 
 func (b Bug) String() string {
-	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "current-voters",
+	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes",
 		"leader-resumes", "no-refusal-after-seal", "commit-old-epoch", "decided-twice", "ack-counted-twice",
 		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored",
 		"report-only-in-znode", "report-only-in-heartbeats", "no-deadline", "no-sit-out", "no-quiet-period", "idle-leader-stalls"}[b]

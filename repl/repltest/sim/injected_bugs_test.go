@@ -11,7 +11,6 @@ import (
 const maxSeedsPerBug = 400
 
 // TestInjectedBugsAreDetected checks that the checkers detect each injected bug, and logs the seed.
-// BugCurrentVoters needs 18 steps in one exact order, so only package explore tests it.
 func TestInjectedBugsAreDetected(t *testing.T) {
 	found := map[sim.Bug]uint64{
 		sim.BugNoEpoch:                15,
@@ -36,9 +35,6 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		sim.BugIdleStalls:             1,
 	}
 	for _, p := range sim.Bugs() {
-		if p == sim.BugCurrentVoters {
-			continue
-		}
 		t.Run(p.String(), func(t *testing.T) {
 			for n := found[p]; n < found[p]+maxSeedsPerBug; n++ {
 				r := sim.Run(sim.Config{Seed: n, Bug: p, Liveness: p.BreaksLiveness()})

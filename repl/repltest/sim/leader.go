@@ -48,7 +48,9 @@ type leadership struct {
 type peer struct {
 	tally.Peer
 	session *conn
-	earlier quorum.Ack // ack of the previous session; used only by BugAckTwice
+	id      string
+	acked   sessionAck   // used only by the checker
+	earlier []quorum.Ack // ack of the previous session; used only by BugAckTwice
 }
 
 type proposal struct {
@@ -104,7 +106,7 @@ func startLeadership(p *process, epoch record.Epoch, membership election.Members
 func (l *leadership) addPeer(id string) *peer {
 	follower := l.peers[id]
 	if follower == nil {
-		follower = &peer{Peer: tally.New(l.trackerConfig(), l.proc.node.clock())}
+		follower = &peer{Peer: tally.New(l.trackerConfig(), l.proc.node.clock()), id: id}
 		if id != l.proc.node.id {
 			l.peers[id] = follower
 			l.order = append(l.order, id)
@@ -215,16 +217,6 @@ func (l *leadership) setMembership(membership election.Membership) {
 	}
 }
 
-// isVoter reports whether the follower's acks count. With BugCurrentVoters, it consults ZooKeeper instead
-// of the leader's own voters.
-func (l *leadership) isVoter(id string, follower *peer) bool {
-	s := l.proc.node.sim
-	if s.cfg.Bug == BugCurrentVoters {
-		return follower.Incarnation == s.zk.tree.cluster.Members[id]
-	}
-	return follower.IsVoter()
-}
-
 // followers summarizes the replication state for the election loop. It overwrites l.acks.
 func (l *leadership) followers() election.Followers {
 	d := l.proc.node.disk
@@ -237,13 +229,16 @@ func (l *leadership) followers() election.Followers {
 	}
 	rule, self := l.collectAcks()
 	summary.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || cfg.Bug == BugEarlyLeaveJoint
+	if summary.MembershipCommitted {
+		l.proc.node.sim.check.checkAcknowledged(l, quorum.QuorumDisk, l.membershipEnd)
+	}
 
 	for _, id := range l.order {
 		follower := l.peers[id]
 		if follower.session == nil {
 			continue
 		}
-		if !l.isVoter(id, follower) {
+		if !follower.IsVoter() {
 			if follower.InSync() {
 				summary.Learners[id] = follower.Incarnation
 			}
@@ -268,13 +263,12 @@ func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 	l.acks = l.acks[:0]
 	for _, id := range l.order {
 		follower := l.peers[id]
-		if l.isVoter(id, follower) {
-			l.acks = append(l.acks, quorum.Ack{Node: id, Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()})
-			if s.cfg.Bug == BugAckTwice {
-				l.acks = append(l.acks, follower.earlier)
-			}
+		l.acks = follower.Acks(id, l.acks)
+		if s.cfg.Bug == BugAckTwice {
+			l.acks = append(l.acks, follower.earlier...)
 		}
 	}
+	s.check.onAcks(l)
 	rule := tally.Rule{Policy: s.cfg.Policy, Membership: l.membership, Leader: l.proc.node.id, EpochEnd: l.epochEnd}
 	if s.cfg.Bug == BugCommitOld {
 		rule.EpochEnd = 0
@@ -396,6 +390,7 @@ func (l *leadership) updatePeer(id string, follower *peer) {
 	if !follower.LearnerCaughtUp(leader, l.proc.node.clock()) {
 		return
 	}
+	s.check.onLearnerCaughtUp(l, follower)
 	incarnation := follower.Incarnation
 	l.post(func(r *role) { r.PromoteLearner(id, incarnation) })
 }
@@ -511,7 +506,8 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 // attach tells the follower the position from which replication continues, and starts sending entries.
 func (l *leadership) attach(follower *peer, c *conn, incarnation string, verdict diverge.Verdict) {
 	d := l.proc.node.disk
-	follower.earlier = quorum.Ack{Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()}
+	follower.earlier = follower.Acks(follower.id, nil)
+	follower.acked = sessionAck{incarnation: incarnation}
 	follower.Attached(incarnation, verdict.At, d.end(), l.proc.node.clock())
 	c.recv = func(m message) { l.handleMessage(follower, c, m) }
 	c.gone = func() { l.unregisterSession(follower, c) }
@@ -530,6 +526,7 @@ func (l *leadership) attach(follower *peer, c *conn, incarnation string, verdict
 // If the log is corrupt, it closes the session and reports the corruption instead.
 func (l *leadership) sendSnapshot(follower *peer, c *conn, incarnation string) {
 	d := l.proc.node.disk
+	follower.acked = sessionAck{incarnation: incarnation}
 	follower.ResetForSnapshot(incarnation, l.proc.node.clock())
 	if !d.isIntact() {
 		c.close()
@@ -566,6 +563,8 @@ func (l *leadership) handleMessage(follower *peer, c *conn, m message) {
 	case m.epoch > l.epoch:
 		l.onFenced(m.epoch)
 	case m.kind == kindAck && m.epoch == l.epoch:
+		follower.acked.received = m.received
+		follower.acked.flushed = m.flush
 		if _, err := follower.Prog.Acked(m.received, m.flush, l.proc.node.disk.end(), l.proc.node.clock()); err != nil {
 			l.proc.node.sim.failf("%s: ack of %s: %v", l.proc.node.id, m.node, err)
 			return
@@ -677,5 +676,5 @@ func (l *leadership) tryFinishTransfer() {
 // isConnectedVoter reports whether the node is a voter and has a session.
 func (l *leadership) isConnectedVoter(id string) bool {
 	follower := l.peers[id]
-	return follower != nil && follower.session != nil && l.isVoter(id, follower)
+	return follower != nil && follower.session != nil && follower.IsVoter()
 }
