@@ -40,9 +40,8 @@ type leadership struct {
 	began     time.Time // the node's clock at the start of the leadership
 	completed uint64    // number of proposals that were committed or have expired
 	detector  *stall.Detector
-	report    stall.Report  // latest result of the detector
-	isolated  time.Duration // how long the leader has had neither a quorum nor ZooKeeper
-	suspended bool          // the leader refuses clients until a quorum is connected
+	report    stall.Report // latest result of the detector
+	suspended bool         // the leader refuses clients until a quorum is connected
 }
 
 type peer struct {

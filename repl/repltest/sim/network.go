@@ -282,13 +282,3 @@ func (s *Sim) canReach(from, target *node) bool {
 	partitioned := s.cuts[from.index][target.index] > s.now || s.cuts[target.index][from.index] > s.now
 	return !partitioned && !target.poweredOff && s.now >= target.blockedUntil
 }
-
-// countUnableToReach returns the number of running nodes whose probes of a node would fail.
-func (s *Sim) countUnableToReach(id string) (count int) {
-	for _, n := range s.nodes {
-		if n.id != id && n.proc != nil && !s.canReach(n, s.byID[id]) {
-			count++
-		}
-	}
-	return count
-}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/repl/election"
+	"baton/repl/selfcheck"
 	"baton/store/record"
 )
 
@@ -88,7 +89,7 @@ func (n *node) start() {
 		return
 	}
 	n.poweredOff = false
-	p := &process{node: n}
+	p := &process{node: n, monitor: monitor{rules: selfcheck.New(electionTimeout)}}
 	n.proc = p
 	d := n.disk
 	n.openStore()

@@ -67,10 +67,10 @@ func (l *leadership) recordProgress() {
 	if !p.node.sim.swarm.progress {
 		return
 	}
-	seen := election.Progress{p.node.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
+	boundaries := d.divergeLog().Boundaries
+	seen := election.Progress{p.node.id: {Incarnation: d.incarnation, End: record.FlushedEnd(d.flushEnd(), boundaries)}}
 	for id, follower := range l.peers {
-		flushed := follower.Prog.Flushed()
-		end := record.LogEnd{Epoch: d.endOf(d.entriesUpTo(flushed)).Epoch, Position: flushed}
+		end := record.FlushedEnd(follower.Prog.Flushed(), boundaries)
 		seen[id] = election.Flushed{Incarnation: follower.Incarnation, End: end}
 	}
 	merged := p.progress.Merge(seen)

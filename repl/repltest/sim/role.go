@@ -276,6 +276,7 @@ func (r *role) memberData(d election.Decision) election.Member {
 		LastEpoch:   r.Self.LastEpoch,
 		Sealed:      r.Self.Sealed,
 		Suspect:     d.Suspect,
+		Unreachable: r.proc.monitor.unreachable,
 		Weight:      n.weight,
 		Replicas:    r.Self.Replicas,
 		Loss:        r.Self.PublishedLoss(),

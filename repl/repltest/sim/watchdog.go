@@ -5,19 +5,17 @@ import (
 	"time"
 
 	"baton/repl/quorum"
+	"baton/repl/selfcheck"
 	"baton/repl/stall"
 )
 
-// diskRecoveryTime is how long a node reports a disk fault after its end.
-const diskRecoveryTime = 10 * time.Second
-
 // monitor is the state of the node's watchdog, which runs outside the role loop.
 type monitor struct {
-	call        uint64        // oldest pending disk call at the last check, or 0
-	hung        time.Duration // how long that call has been pending
-	noSpace     time.Duration // how long the disk has been full
-	faultyUntil time.Duration // end of the time in which the node reports a disk fault
+	rules       *selfcheck.Evaluator
+	verdict     selfcheck.Verdict // latest result of the rules
+	confirmed   time.Time         // time of the last successful ZooKeeper probe
 	health      health
+	unreachable []string // IDs of the running nodes whose last probe failed
 }
 
 // health is the result of the monitor's checks on any node.
@@ -30,41 +28,54 @@ type health struct {
 
 // runMonitor checks the node's health, and on a leader runs the stall detector. It reschedules itself.
 func (p *process) runMonitor() {
-	interval := stall.Interval(electionTimeout)
-	p.after(interval, p.runMonitor)
-	p.checkHealth(interval)
+	p.after(stall.Interval(electionTimeout), p.runMonitor)
+	p.checkHealth()
+	p.probePeers()
 	l := p.role.lead
 	if l == nil || l.ended {
 		return
 	}
-	l.checkIsolation(interval)
+	l.checkIsolation()
 	l.checkService()
 	l.checkSuperseded()
 	l.checkSpace()
 }
 
-// checkHealth updates the monitor's findings after the elapsed time, and wakes the role loop if they change.
-func (p *process) checkHealth(elapsed time.Duration) {
+// probePeers finds the running nodes to which the process cannot connect, and wakes the role loop if they change.
+func (p *process) probePeers() {
+	s := p.node.sim
+	var unreachable []string
+	for _, other := range s.nodes {
+		if other != p.node && other.isRunning() && !s.canReach(p.node, other) {
+			unreachable = append(unreachable, other.id)
+		}
+	}
+	if !slices.Equal(unreachable, p.monitor.unreachable) {
+		p.monitor.unreachable = unreachable
+		p.role.runLoop()
+	}
+}
+
+// checkHealth updates the monitor's findings, and wakes the role loop if they change.
+func (p *process) checkHealth() {
 	n := p.node
 	m := &p.monitor
-	call := n.oldestDiskCall()
-	m.hung += elapsed
-	if call == 0 || call != m.call {
-		m.hung = 0
-	}
-	m.call = call
-	m.noSpace += elapsed
-	if !n.isFull() {
-		m.noSpace = 0
-	}
-	if m.hung >= electionTimeout || m.noSpace >= electionTimeout/2 {
-		m.faultyUntil = n.sim.now + diskRecoveryTime
+	lacksQuorum := p.role.lead != nil && !p.role.lead.hasQuorum()
+	m.verdict = m.rules.Evaluate(n.clock(), selfcheck.Observation{
+		Call:        n.oldestDiskCall(),
+		Full:        n.isFull(),
+		Unflushed:   n.disk.end() - n.disk.flushEnd(),
+		LacksQuorum: lacksQuorum,
+		Confirmed:   m.confirmed,
+	})
+	if lacksQuorum && p.zk.up && p.zk.isReachable() {
+		m.confirmed = n.clock()
 	}
 
-	found := health{busy: m.hung >= electionTimeout/2}
-	if n.sim.now < m.faultyUntil {
+	found := health{busy: m.verdict.Hung >= electionTimeout/2}
+	if m.verdict.Full || m.verdict.Unresponsive {
 		found.diskFault = "the disk is full or unresponsive"
-		found.diskFull = m.noSpace > 0 && m.hung < electionTimeout
+		found.diskFull = m.verdict.Full && m.verdict.Hung < electionTimeout
 	}
 	if n.sim.now < n.noFilesUntil {
 		found.filesFault = "the node is out of file descriptors"
@@ -77,17 +88,12 @@ func (p *process) checkHealth(elapsed time.Duration) {
 
 // checkIsolation suspends the clients of a leader that has neither a quorum nor ZooKeeper, until the
 // quorum returns.
-func (l *leadership) checkIsolation(elapsed time.Duration) {
+func (l *leadership) checkIsolation() {
 	if l.hasQuorum() {
-		l.isolated = 0
 		l.suspended = false
-		return
+	} else if l.proc.monitor.verdict.Isolated {
+		l.suspended = true
 	}
-	l.isolated += elapsed
-	if l.proc.zk.up && l.proc.zk.isReachable() {
-		l.isolated = 0
-	}
-	l.suspended = l.suspended || l.isolated >= electionTimeout
 }
 
 // hasQuorum reports whether the leader and its connected voters are a quorum.
@@ -115,7 +121,7 @@ func (l *leadership) checkService() {
 	p := l.proc
 	obs := l.observe()
 	obs.DiskFault = p.monitor.health.diskFault
-	obs.DiskFaultTime = max(p.monitor.hung, p.monitor.noSpace)
+	obs.DiskFaultTime = max(p.monitor.verdict.Hung, p.monitor.verdict.NoSpace)
 	if obs.NoClients == "" {
 		obs.NoClients = p.monitor.health.filesFault
 	}
@@ -176,7 +182,7 @@ func (l *leadership) checkSuperseded() {
 // node, it prefers the voter that the most nodes can reach.
 func (l *leadership) checkSpace() {
 	p := l.proc
-	if p.monitor.noSpace < electionTimeout || !p.zk.view.Connected {
+	if p.monitor.verdict.NoSpace < electionTimeout || !p.zk.view.Connected {
 		return
 	}
 	healthy := map[string]bool{}
@@ -185,7 +191,7 @@ func (l *leadership) checkSpace() {
 	}
 	successors := slices.DeleteFunc(l.followers().InSync, func(id string) bool { return !healthy[id] })
 	if len(successors) >= quorum.Size(l.membership.Replicas) {
-		unableToReach := p.node.sim.countUnableToReach
+		unableToReach := p.role.snapshot.CountUnableToReach
 		l.startTransfer(slices.MinFunc(successors, func(a, b string) int { return unableToReach(a) - unableToReach(b) }))
 	}
 }
