@@ -6,8 +6,11 @@ import (
 	"time"
 
 	"baton/repl/election"
+	"baton/repl/internal/accept"
 	"baton/repl/internal/diverge"
+	"baton/repl/internal/tally"
 	"baton/repl/quorum"
+	"baton/repl/tracker"
 	"baton/store/record"
 )
 
@@ -15,6 +18,7 @@ import (
 type rules struct {
 	bug         Bug
 	elected     map[ballot]outcome
+	acks        map[session][]quorum.Ack
 	common      map[pair]int8
 	answers     map[membershipInput]membershipOutput
 	memberships map[membership]election.Membership
@@ -44,10 +48,33 @@ type pair struct {
 	epoch              int8
 }
 
+// session is a leader's state for one follower.
+type session struct {
+	node  int8
+	voter int8 // voting incarnation
+	disk  int8 // incarnation that has connected
+	acked int8
+}
+
+// peer returns the production state of the session. The follower is in sync, because safety must not depend on
+// the lag limits.
+func (s session) peer() *tally.Peer {
+	now := time.Unix(1, 0)
+	acked := record.Position(s.acked)
+	p := tally.New(tracker.Config{Disk: true}, now)
+	p.SetVoter(incarnationName(s.voter))
+	p.Attached(incarnationName(s.disk), acked, acked, now)
+	if _, err := p.Prog.Acked(acked, acked, acked, now); err != nil {
+		panic(err)
+	}
+	return &p
+}
+
 func newRules(bug Bug) *rules {
 	return &rules{
 		bug:         bug,
 		elected:     map[ballot]outcome{},
+		acks:        map[session][]quorum.Ack{},
 		common:      map[pair]int8{},
 		answers:     map[membershipInput]membershipOutput{},
 		memberships: map[membership]election.Membership{},
@@ -84,6 +111,9 @@ func (r *rules) electLeader(b ballot) outcome {
 		return result
 	}
 	for stalled := range int8(1 << nodes) {
+		if stalled&^b.seen != 0 { // the stall of an invisible node has no effect
+			continue
+		}
 		d := r.decideElection(b, stalled)
 		if d.Kind != election.Elect {
 			continue
@@ -109,9 +139,7 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	elector := -1
 	var electorSequence uint64
 	for i, m := range b.member {
-		visible := b.seen&(1<<i) != 0
-		hasPublished := m.sealed != 0
-		if !visible || !hasPublished {
+		if !nodeSet(b.seen).has(int8(i)) {
 			continue
 		}
 		member := r.memberZnode(b, i, nodeSet(stalled).has(int8(i)))
@@ -201,6 +229,50 @@ func (r *rules) ballotName(ballot, current int8) string {
 	return "before"
 }
 
+// countedAcks returns the session's ack if it counts towards a commit. The caller must not modify the slice.
+func (r *rules) countedAcks(s session) []quorum.Ack {
+	if r.bug == BugWipedVotes {
+		s.disk = s.voter
+	}
+	acks, cached := r.acks[s]
+	if !cached {
+		acks = s.peer().Acks(nodeID(int(s.node)), nil)
+		r.acks[s] = acks
+	}
+	return acks
+}
+
+// acceptsEpoch reports whether a follower accepts the frames of the epoch's leader.
+func (r *rules) acceptsEpoch(follower *node, epoch int8) bool {
+	verdict, _ := accept.CheckEpoch(record.Epoch(epoch), record.Epoch(epoch), record.Epoch(follower.sealed))
+	return verdict == accept.OK || r.bug == BugNoRefusal
+}
+
+// canAck reports whether node f accepts the frames of leader n, and whether its acks count.
+func (r *rules) canAck(s *state, f, n int8) bool {
+	leader := &s.node[n]
+	follower := &s.node[f]
+	next := session{node: f, voter: leader.voters[f], disk: follower.disk}
+	return r.acceptsEpoch(follower, leader.lead) && len(r.countedAcks(next)) > 0
+}
+
+// learnerCaughtUp reports whether leader n would report the disk of node f for promotion.
+func learnerCaughtUp(s *state, n, f int8) bool {
+	leader := &s.node[n]
+	learner := session{node: f, voter: s.registry[f], disk: s.node[f].disk}
+	if leader.ackedBy[f] == learner.disk {
+		learner.acked = leader.acked[f]
+	}
+	progress := tally.LeaderState{Commit: record.Position(leader.commit), EpochEnd: epochEnd(leader), RequiresQuorum: true}
+	return learner.peer().LearnerCaughtUp(progress, time.Unix(1, 0))
+}
+
+// epochEnd returns the end of a leader's epoch-start record.
+func epochEnd(leader *node) record.Position {
+	firstOfEpoch := slices.Index(leader.log[:leader.entries], leader.lead)
+	return record.Position(firstOfEpoch + 1) // entry i ends at position i+1
+}
+
 // canPromoteLearner reports whether a leader may register the new disk of a learner. It assumes that
 // as many voters as possible are in sync.
 func (r *rules) canPromoteLearner(s *state, leaderIndex, learner int8) bool {
@@ -210,7 +282,7 @@ func (r *rules) canPromoteLearner(s *state, leaderIndex, learner int8) bool {
 		if i == leaderIndex || i == learner {
 			continue
 		}
-		if s.canAck(i, leaderIndex) && leader.ackedBy[i] == s.node[i].disk {
+		if r.canAck(s, i, leaderIndex) && leader.ackedBy[i] == s.node[i].disk {
 			inSync++
 		}
 	}
@@ -297,22 +369,23 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	acks := buf[:0]
 	for follower := range int8(nodes) {
 		isMember := !members.isSet() || (members.now | members.old).has(follower)
-		counts := leader.ackedBy[follower] == voters[follower] || r.bug == BugWipedVotes
-		if follower != n && isMember && counts {
-			acked := record.Position(leader.acked[follower])
-			acks = append(acks, quorum.Ack{Node: nodeID(int(follower)), Received: acked, Flushed: acked})
+		if follower != n && isMember {
+			newest := session{node: follower, voter: voters[follower], disk: leader.ackedBy[follower], acked: leader.acked[follower]}
+			acks = append(acks, r.countedAcks(newest)...)
 		}
 	}
 
-	var epochStart record.Position
-	if r.bug != BugCommitOld {
-		firstOfEpoch := slices.Index(leader.log[:leader.entries], leader.lead)
-		epochStart = record.Position(firstOfEpoch + 1) // entry i ends at position i+1
+	rule := tally.Rule{
+		Policy:     quorum.QuorumDisk,
+		Membership: r.electionMembership(members),
+		Leader:     nodeID(int(n)),
+		EpochEnd:   epochEnd(leader),
+	}
+	if r.bug == BugCommitOld {
+		rule.EpochEnd = 0
 	}
 	self := quorum.Self{Written: record.Position(leader.entries), Flush: record.Position(flushed)}
-	current := record.Position(leader.commit)
-	commit := r.electionMembership(members).Commit(quorum.QuorumDisk, nodeID(int(n)), self, acks, epochStart, current)
-	return int8(commit)
+	return int8(rule.Advance(self, acks, record.Position(leader.commit)))
 }
 
 // commitMembership returns the membership whose quorums a commit needs. During joint consensus, BugOldCommits

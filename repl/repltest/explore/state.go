@@ -204,25 +204,18 @@ func (x *explorer) mayStillCommit(s *state, n int8) bool {
 }
 
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
-// It is always true if a bug is injected, or if the leader is the only member and needs no ack.
+// It is always true if the leader is the only member and needs no ack.
 func (x *explorer) mayReceiveAck(s *state, n int8) bool {
 	onlyMember := s.node[n].membership.now == 1<<n
-	if x.cfg.Bug != BugNone || onlyMember {
+	if onlyMember {
 		return true
 	}
 	for f := range int8(nodes) {
-		if f != n && s.canAck(f, n) {
+		if f != n && x.rules.canAck(s, f, n) {
 			return true
 		}
 	}
 	return false
-}
-
-// canAck reports whether node f is a voter for leader n and has not sealed a later epoch.
-func (s *state) canAck(f, n int8) bool {
-	leader := &s.node[n]
-	follower := &s.node[f]
-	return follower.disk == leader.voters[f] && follower.sealed <= leader.lead
 }
 
 var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
@@ -257,10 +250,31 @@ func (s *state) permuteNodes(order [nodes]int8) state {
 	return permuted
 }
 
+// sortKey combines some of the fields that do not depend on the names of the nodes.
+func (n *node) sortKey() uint64 {
+	var key uint64
+	for _, field := range [...]int8{n.entries, n.flushed, n.sealed, n.disk, n.ballot, n.lead} {
+		key = key<<8 | uint64(field)
+	}
+	return key
+}
+
 // canonicalHash returns a non-zero hash that is equal for all permutations of the nodes.
+// It hashes only the permutations that sort the nodes by sortKey.
 func (s *state) canonicalHash() uint64 {
+	var keys [nodes]uint64
+	for i := range keys {
+		keys[i] = s.node[i].sortKey()
+	}
 	lowest := ^uint64(0) // the maximum value
 	for _, order := range permutations {
+		var permutedKeys [nodes]uint64
+		for i, to := range order {
+			permutedKeys[to] = keys[i]
+		}
+		if !slices.IsSorted(permutedKeys[:]) {
+			continue
+		}
 		permuted := s.permuteNodes(order)
 		lowest = min(lowest, permuted.rawHash())
 	}

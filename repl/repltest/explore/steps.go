@@ -232,9 +232,18 @@ func (n *node) restart(kept int8) {
 // see. The winner starts leading in the same step.
 func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 	var generated [nodes]bool
-	// seen is the bit set of the visible members, and first is the node that joined first.
+	var unpublished int8 // bit set of the nodes that no elector can see
+	for i, m := range s.member {
+		if m.sealed == 0 {
+			unpublished |= 1 << i
+		}
+	}
+	// seen is the bit set of the visible members, and first is the one that joined first.
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
+			if seen&unpublished != 0 || !nodeSet(seen).has(first) {
+				continue
+			}
 			b := s.visibleBallot(seen, first)
 			result := x.rules.electLeader(b)
 			for winner := range int8(nodes) {
@@ -320,8 +329,7 @@ func (x *explorer) followerSteps(s *state, n, f int8, emit func(step, *state, st
 	leader := &s.node[n]
 	follower := &s.node[f]
 	epoch := leader.lead
-	acceptsEpoch := follower.sealed <= epoch || x.cfg.Bug == BugNoRefusal
-	if acceptsEpoch && follower.lead != epoch {
+	if x.rules.acceptsEpoch(follower, epoch) && follower.lead != epoch {
 		x.replicationSteps(s, n, f, emit)
 	}
 
@@ -330,9 +338,7 @@ func (x *explorer) followerSteps(s *state, n, f int8, emit func(step, *state, st
 	if !isLearner || !epochIsCurrent {
 		return
 	}
-	epochCommitted := leader.commit > 0 && leader.log[leader.commit-1] == epoch
-	caughtUp := leader.ackedBy[f] == follower.disk && leader.acked[f] >= leader.commit
-	if epochCommitted && caughtUp && x.rules.canPromoteLearner(s, n, f) {
+	if learnerCaughtUp(s, n, f) && x.rules.canPromoteLearner(s, n, f) {
 		next := *s
 		next.registry[f] = follower.disk
 		next.node[n].voters[f] = follower.disk
