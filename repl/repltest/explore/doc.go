@@ -45,6 +45,9 @@
 //	2       3        2        1               0
 //	2       2        1        0               1
 //
+// TestInjectedBugsAreDetected uses up to four epochs. It explores the correct rules with the bounds of
+// each bug, up to the number of steps that expose the bug.
+//
 // TestMembershipChanges tries every subset of three nodes, without replaced disks. Package sim
 // lists the injected bugs.
 package explore

@@ -36,6 +36,7 @@ type Config struct {
 	Rollbacks int8 // maximum number of ZooKeeper rollbacks; at most 1
 	Changes   int8 // maximum number of membership changes; cannot be combined with Wipes
 	States    int  // stop after this many states; 0 means no limit
+	Depth     int  // stop after all executions with this many steps; 0 means no limit
 	Bug       Bug
 }
 
@@ -72,7 +73,7 @@ func Run(cfg Config) (Result, error) {
 }
 
 // search visits the states breadth first, so that the trace of a violation is as short as possible. It stops
-// at the first violation, or when it has visited cfg.States states.
+// at the first violation, or at the limit cfg.States or cfg.Depth.
 func (x *explorer) search() Result {
 	level := initialStates(x.cfg)
 	numbers := make([]uint32, len(level)) // state number of each state in level; 0 for all initial states
@@ -83,12 +84,17 @@ func (x *explorer) search() Result {
 	x.reachedBy = append(x.reachedBy, step{})
 
 	var res Result
-	for len(level) > 0 {
+	for len(level) > 0 && (x.cfg.Depth == 0 || res.Depth < x.cfg.Depth) {
 		var nextLevel []state
 		var nextNumbers []uint32
 		for i := range level {
 			x.forEachSuccessor(&level[i], func(action step, next *state, violation string) {
-				if res.Violation != "" || !x.seen.add(next.canonicalHash()) {
+				if res.Violation != "" {
+					return
+				}
+				// A step can violate an invariant and still lead to a known state.
+				isNew := x.seen.add(next.canonicalHash())
+				if !isNew && violation == "" {
 					return
 				}
 				x.predecessor = append(x.predecessor, numbers[i])
@@ -112,7 +118,7 @@ func (x *explorer) search() Result {
 		res.Depth++
 	}
 	res.States = len(x.predecessor)
-	res.Complete = true
+	res.Complete = len(level) == 0
 	return res
 }
 

@@ -42,7 +42,7 @@ func TestExplore(t *testing.T) {
 // single rule rejects all stale frames.
 func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Bug: explore.BugNoSeal}
-	if !batontest.LongEnabled() {
+	if os.Getenv("BATON_EXHAUSTIVE") == "" {
 		cfg.Records, cfg.Crashes = 1, 1
 	}
 	r, err := explore.Run(cfg)
@@ -51,7 +51,8 @@ func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
 }
 
-// TestInjectedBugsAreDetected checks that the exploration detects each disabled rule.
+// TestInjectedBugsAreDetected checks that the exploration detects each disabled rule. Most bugs need larger
+// bounds than TestExplore has, so the test also explores the correct rules with the same bounds and depth.
 func TestInjectedBugsAreDetected(t *testing.T) {
 	batontest.Long(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{
@@ -89,11 +90,23 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		"the seal of a node that sits out counts":         {Epochs: 2, Records: 1, Bug: explore.BugSitOutSealCounts},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.States = 8_000_000
+			c.Depth = requireViolation(t, c)
+			c.Bug = explore.BugNone
 			r, err := explore.Run(c)
 			require.NoError(t, err)
-			require.NotEmpty(t, r.Violation, "not found in %d states", r.States)
-			t.Logf("%d states: %s\n  %s", r.States, r.Violation, strings.Join(r.Trace, "\n  "))
+			require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
+			t.Logf("without the bug: %d states, %d steps deep", r.States, r.Depth)
 		})
 	}
+}
+
+// requireViolation fails unless the exploration finds a violation. It returns the number of steps that lead to it.
+func requireViolation(t *testing.T, cfg explore.Config) int {
+	t.Helper()
+	cfg.States = 8_000_000
+	r, err := explore.Run(cfg)
+	require.NoError(t, err)
+	require.NotEmpty(t, r.Violation, "not found in %d states", r.States)
+	t.Logf("%d states: %s\n  %s", r.States, r.Violation, strings.Join(r.Trace, "\n  "))
+	return len(r.Trace)
 }

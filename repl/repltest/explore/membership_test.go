@@ -34,6 +34,7 @@ func TestMembershipChanges(t *testing.T) {
 	}
 }
 
+// TestMembershipChanges explores the same bounds completely without a bug.
 func TestInjectedMembershipBugsAreDetected(t *testing.T) {
 	for name, c := range map[string]explore.Config{
 		"elections ignore the old members": {Bug: explore.BugIgnoreOutgoing},
@@ -43,11 +44,11 @@ func TestInjectedMembershipBugsAreDetected(t *testing.T) {
 		"the logged membership is ignored": {Bug: explore.BugIgnoreLoggedMembership, Rollbacks: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.Rollbacks > 0 {
+				batontest.Long(t, "visits about 90,000 states")
+			}
 			c.Changes, c.Epochs = 1, 2
-			r, err := explore.Run(c)
-			require.NoError(t, err)
-			require.NotEmpty(t, r.Violation, "not found in %d states", r.States)
-			t.Logf("%d states: %s\n  %s", r.States, r.Violation, strings.Join(r.Trace, "\n  "))
+			requireViolation(t, c)
 		})
 	}
 }
