@@ -19,6 +19,7 @@ type checker struct {
 	content      map[entryKey]uint64       // chain hash of every entry ever appended, by epoch and end position
 	leaders      map[record.Epoch]*process // process that led each epoch
 	commits      map[record.Epoch]*process // process that committed in each epoch
+	decided      map[string]bool           // ballots that have had a winner
 	seals        map[string]record.Epoch   // highest sealed epoch by incarnation
 	epoch        record.Epoch
 	leaderships  int    // number of leaderships started
@@ -52,6 +53,7 @@ func newChecker(s *Sim) *checker {
 		content: map[entryKey]uint64{},
 		leaders: map[record.Epoch]*process{},
 		commits: map[record.Epoch]*process{},
+		decided: map[string]bool{},
 		seals:   map[string]record.Epoch{},
 		copies:  map[uint64]int{},
 		mayLose: map[uint64]bool{},
@@ -124,6 +126,22 @@ func (c *checker) onPublish(n *node) {
 	if evidenceValid {
 		c.sim.failf("%s joins with a data directory that was rolled back", n.id)
 	}
+}
+
+// onCandidacy checks that the log end that a node publishes for an election is on stable storage. The position
+// is negative if the node is not a candidate.
+func (c *checker) onCandidacy(n *node, position int64) {
+	if flushed := n.disk.flushEnd(); position > int64(flushed) {
+		c.sim.failf("%s publishes the log end %d, but has flushed only %d", n.id, position, flushed)
+	}
+}
+
+// onElect checks that a ballot is decided only once, even if a ZooKeeper rollback restores its seals.
+func (c *checker) onElect(cluster election.Cluster) {
+	if c.decided[cluster.Ballot] {
+		c.sim.failf("ballot %s of epoch %d is decided again, for %s", cluster.Ballot, cluster.Epoch, cluster.Leader)
+	}
+	c.decided[cluster.Ballot] = true
 }
 
 // onLead checks that an epoch is led only once, and that its leader has all committed entries.

@@ -77,7 +77,7 @@ type Config struct {
 	Seed      uint64
 	Replicas  int
 	Changes   bool // an operator repeatedly adds and removes members
-	Storage   bool // force storage faults; if false, a quarter of the seeds have them
+	Storage   bool // force storage faults; if false, the seed decides
 	Blackouts bool // the only fault is a power loss of all nodes
 	Liveness  bool // repair only a majority, and check the time until sends are confirmed again
 	Policy    quorum.Policy
@@ -121,6 +121,7 @@ type swarm struct {
 	produce       time.Duration // mean time between proposals
 	progress      bool          // disk rollback detection is enabled
 	weights       bool
+	undoElections bool          // a ZooKeeper rollback follows each election result; requires zkRollback
 	synchronous   bool          // a leader gets no proposal while an earlier one is pending
 	window        int           // maximum bytes in flight to a follower
 	faultDuration time.Duration // mean duration of a fault

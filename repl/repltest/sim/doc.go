@@ -4,15 +4,7 @@
 //
 // # Production code and simulated code
 //
-// All decisions are made by production code, which is called as a real node calls it:
-//
-//   - election: the whole role loop, including the order in which it seals, flushes, publishes,
-//     repairs the disk and writes to ZooKeeper. The simulated operator uses Diagnose and Force.
-//   - tally, quorum and progress: voting, the commit position, flow control and learner promotion.
-//   - stall: the detection of a leader that cannot serve.
-//   - diverge and accept: log comparison and the validation of frames.
-//   - suspicion: failure detection and reconnects.
-//
+// The section "Verification" of repl/DESIGN.md lists the production code that the simulator runs.
 // Code that blocks or starts goroutines is reimplemented here:
 //
 //	role.go               the node's side of the role loop
@@ -98,7 +90,9 @@
 //
 // A run is a pure function of its Config. The same seed gives the same trace, as long as this
 // package draws its random numbers in the same order. The seed determines the cluster size, the
-// sync mode, the faults and their frequency, and all delays.
+// sync mode, the faults and their frequency, and all delays. An even seed enables a random subset of
+// the faults. The odd seeds take eight aggressive mixes in turn, unless the Config sets the cluster or
+// the kinds of faults. Config.Bug has no influence on these choices.
 //
 // The checkers require only the guarantees of the sync mode. Under local_* and remote_*, a
 // failover may lose records. Under quorum_mem, a power loss of all nodes may lose records, and no
@@ -131,12 +125,14 @@
 //
 // # Tests
 //
-// "go test ./repl/repltest/sim" runs a few hundred seeds, and has these options:
+// "go test ./repl/repltest/sim" runs a few dozen seeds, and has these options:
 //
+//	BATON_TESTS=all        runs several hundred seeds, which detect every injected bug
+//	BATON_EXHAUSTIVE=1     runs several thousand seeds
 //	BATON_SIM_SECONDS=60   also runs random seeds for that long
-//	-from N -count M       runs a range of seeds
+//	-args -from N -count M runs a range of seeds
 //	-seed N -v             runs one seed and prints every event
-//	-storage               adds storage faults to every seed instead of a quarter
+//	-storage               adds storage faults to every seed
 //	-seed N -liveness      runs one seed of TestLiveness
 //
 // TestTotalPowerLossRecoversAutomatically cuts the power of all nodes under every sync mode.

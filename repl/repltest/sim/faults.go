@@ -365,6 +365,15 @@ func (s *Sim) rollBackZooKeeper(*node) {
 	s.zk.rollBackTo(backup)
 }
 
+// undoElection schedules a ZooKeeper rollback for about the time at which an election result is written, if
+// that fault is enabled. A random rollback rarely occurs before the nodes have seen the result.
+func (s *Sim) undoElection() {
+	if !s.swarm.undoElections || s.faultsEnded {
+		return
+	}
+	s.after(s.randomDelay(2*s.swarm.zkDelay), func() { s.rollBackZooKeeper(nil) })
+}
+
 // isSafeRollback reports whether the fault model allows restoring the given copy of ZooKeeper. In
 // runs with disk replacements, non-members or membership changes, the copy must list all members.
 func (s *Sim) isSafeRollback(t tree) bool {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 )
@@ -14,16 +13,21 @@ import (
 // TestLiveness runs a fixed range of seeds in which only a majority is repaired.
 func TestLiveness(t *testing.T) {
 	var sum total
-	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(batontest.Stride(20)) {
-		sum.add(t, sim.Run(sim.Config{Seed: n, Liveness: true}))
+	for n := *fromFlag; n < *fromFlag+livenessSeeds.count() && sum.bad < 20; n++ {
+		sum.run(t, sim.Config{Seed: n, Liveness: true})
 	}
 	sum.log(t)
 	require.Greater(t, sum.outages[3].Incidents+sum.outages[5].Incidents, 2*sum.runs)
 }
 
-// In this seed, two of five nodes have stalled, and a third is listed in ZooKeeper but cannot seal.
+// Two of five nodes stall, and a third is listed in ZooKeeper but cannot seal.
 func TestLeaderSitsOutWhileAVoterCannotSeal(t *testing.T) {
-	require.Empty(t, sim.Run(sim.Config{Seed: 2360, Liveness: true}).Violation)
+	c, old, _ := startBusy(t, 1, 5)
+	require.Equal(t, "n1", old)
+	for _, command := range []string{"hang-disk n5", "heavy n2", "lose-large n1", "lose-large n2"} {
+		c.Do(command)
+	}
+	requireNewLeader(t, c, old, 30*time.Second)
 }
 
 // requireNewLeader fails unless a node other than old confirms a send within the limit.

@@ -263,7 +263,11 @@ func (r *role) Publish(d election.Decision) {
 	}
 
 	n.sim.check.onPublish(n)
-	r.want = r.memberData(d)
+	member := r.memberData(d)
+	if member.Ballot != r.want.Ballot {
+		n.sim.check.onCandidacy(n, member.Position)
+	}
+	r.want = member
 	r.proc.zk.syncMember()
 }
 
@@ -311,6 +315,11 @@ func (r *role) Write(step election.Step, then func(error)) {
 	if step.Kind.AtMostOnce() {
 		connection = r.View.Reads
 	}
+	// A running leader also uses Elect, to restore the cluster znode after a ZooKeeper rollback.
+	decidesElection := step.Kind == election.Elect && r.Self.Leading != step.Cluster.Epoch
+	if decidesElection {
+		r.proc.node.sim.undoElection()
+	}
 	r.proc.zk.writeCluster(step.Cluster, version, connection, func(ok bool) {
 		r.post(func(r *role) {
 			if !ok {
@@ -320,6 +329,9 @@ func (r *role) Write(step election.Step, then func(error)) {
 			written := step.Cluster
 			r.proc.node.sim.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d",
 				r.proc.node.id, step.Kind, written.Epoch, written.Phase, written.Leader, written.Members, version+1)
+			if decidesElection {
+				r.proc.node.sim.check.onElect(written)
+			}
 			then(nil)
 		})
 	})

@@ -91,6 +91,7 @@ func Run(cfg Config) Result {
 
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
 func (s *Sim) randomizeConfig() {
+	mix := chooseMix(s.cfg)
 	s.randomizeCluster()
 	faults := s.randomSwarm()
 	faults = s.restrictSwarm(faults)
@@ -100,8 +101,8 @@ func (s *Sim) randomizeConfig() {
 	}
 	if s.cfg.Liveness {
 		faults = s.swarmForLiveness(faults)
-	} else if s.cfg.Bug != BugNone {
-		faults = s.swarmForBug(faults)
+	} else if mix != mixRandom {
+		faults = s.swarmForMix(mix, faults)
 	}
 	s.strict = s.cfg.Policy.RequiresQuorum()
 	s.swarm = faults
@@ -164,7 +165,7 @@ func (s *Sim) randomSwarm() swarm {
 	faults.blackout = s.chance(1, 8)
 	faults.loseLarge = s.chance(2, 5)
 
-	if s.chance(1, 4) && s.cfg.Bug == BugNone && !s.cfg.Liveness {
+	if s.chance(1, 4) && !s.cfg.Liveness {
 		s.cfg.Storage = true
 	}
 	if s.cfg.Storage {
@@ -227,72 +228,6 @@ func (s *Sim) swarmForLiveness(faults swarm) swarm {
 
 // pick returns a random value from the list. A value that is listed several times is picked more often.
 func (s *Sim) pick(list ...int) int { return list[s.rng.IntN(len(list))] }
-
-// swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
-// uncommitted tails. It disables rollback detection, which would mask some bugs.
-func (s *Sim) swarmForBug(random swarm) swarm {
-	s.cfg.Replicas = 3
-	s.cfg.Policy = quorum.QuorumDisk
-	s.cfg.Faulty = 30 * time.Second
-	faults := swarm{
-		window:        random.window,
-		kill:          random.kill,
-		power:         random.power,
-		pause:         random.pause,
-		wipe:          random.wipe,
-		cut:           true,
-		oneway:        random.oneway,
-		breakLinks:    random.breakLinks,
-		transfer:      random.transfer,
-		slowDisk:      random.slowDisk,
-		zkCut:         random.zkCut,
-		every:         min(random.every, 500*time.Millisecond),
-		delay:         random.delay,
-		zkDelay:       min(random.zkDelay, 20*time.Millisecond),
-		flush:         random.flush,
-		produce:       30 * time.Millisecond,
-		faultDuration: time.Second,
-		weights:       random.weights,
-	}
-	switch s.cfg.Bug {
-	case BugAckTwice:
-		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
-	case BugOneQuorum, BugEarlyLeaveJoint, BugIgnoreLoggedMembership:
-		s.cfg.Changes = true
-		faults.wipe = false
-		faults.kill = true
-		faults.zkCut = true
-		faults.zkRollback = s.cfg.Bug == BugIgnoreLoggedMembership
-	case BugLossForgotten:
-		s.cfg.Storage = true
-		faults.wipe = false
-		faults.damageTails = true
-		faults.loseSegment = true
-	case BugRollbackIgnored:
-		s.cfg.Storage = true
-		faults.wipe = false
-		faults.rollBack = true
-		faults.kill = true
-		faults.progress = true
-	case BugStaleSeals: // make members miss election results
-		faults.zkRollback = true
-		faults.zkCut = true
-		faults.pause = true
-		faults.zkDelay = 50 * time.Millisecond
-	case BugCommitOld: // create long tails that take several rounds to replicate
-		faults.kill = true
-		faults.wipe = false
-		faults.power = false
-		faults.faultDuration = 500 * time.Millisecond
-		faults.delay = 20 * time.Millisecond
-		faults.produce = 20 * time.Millisecond
-		faults.every = 200 * time.Millisecond
-		faults.breakLinks = true
-		faults.oneway = true
-		faults.window = 80
-	}
-	return faults
-}
 
 // newID returns an ID that is unique in this run.
 func (s *Sim) newID() string {

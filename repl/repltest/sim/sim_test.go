@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 )
@@ -26,8 +27,31 @@ var (
 	storageFlag   = flag.Bool("storage", false, "with storage faults in every seed")
 	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync mode")
 	fromFlag      = flag.Uint64("from", 1, "the first of the seeds to run")
-	countFlag     = flag.Uint64("count", 200, "how many seeds to run")
+	countFlag     = flag.Uint64("count", 0, "how many seeds to run; the default depends on the test")
 )
+
+// seedCounts holds the number of seeds that a test runs by default, with BATON_TESTS=all, and with
+// BATON_EXHAUSTIVE=1.
+type seedCounts struct{ fast, long, exhaustive uint64 }
+
+// The seeds of TestSim and TestLiveness. Any 16 consecutive seeds of TestSim include every fault mix.
+var (
+	safetySeeds   = seedCounts{fast: 32, long: 400, exhaustive: 2000}
+	livenessSeeds = seedCounts{fast: 4, long: 100, exhaustive: 400}
+)
+
+// count returns the number of seeds for the current environment, unless the flag -count overrides it.
+func (c seedCounts) count() uint64 {
+	switch {
+	case *countFlag != 0:
+		return *countFlag
+	case os.Getenv("BATON_EXHAUSTIVE") != "":
+		return c.exhaustive
+	case batontest.LongEnabled():
+		return c.long
+	}
+	return c.fast
+}
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // a run is short and allocates a lot
@@ -35,19 +59,19 @@ func TestMain(m *testing.M) {
 }
 
 // reproduceCommand returns the command that reproduces a run.
-func reproduceCommand(r sim.Result) string {
-	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -bug %d", r.Seed, int(r.Bug))
-	if r.Changes {
+func reproduceCommand(cfg sim.Config) string {
+	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -bug %d", cfg.Seed, int(cfg.Bug))
+	if cfg.Changes {
 		text += " -changes"
 	}
-	if r.Liveness {
+	if cfg.Liveness {
 		text += " -liveness"
 	}
-	if r.Storage {
+	if cfg.Storage {
 		text += " -storage"
 	}
-	if r.Blackouts {
-		text += fmt.Sprintf(" -blackouts %s", r.Policy)
+	if cfg.Blackouts {
+		text += fmt.Sprintf(" -blackouts %s", cfg.Policy)
 	}
 	return text
 }
@@ -76,8 +100,8 @@ func TestSim(t *testing.T) {
 		return
 	}
 	var sum total
-	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n++ {
-		sum.add(t, sim.Run(sim.Config{Seed: n, Storage: *storageFlag}))
+	for n := *fromFlag; n < *fromFlag+safetySeeds.count() && sum.bad < 20; n++ {
+		sum.run(t, sim.Config{Seed: n, Storage: *storageFlag})
 	}
 	sum.log(t)
 	if v := os.Getenv("BATON_SIM_SECONDS"); v != "" {
@@ -94,7 +118,7 @@ func runRandomSeeds(t *testing.T, d time.Duration) {
 	began := time.Now()
 	for n := from; time.Since(began) < d && sum.bad < 5; n++ {
 		liveness := n%5 == 1
-		sum.add(t, sim.Run(sim.Config{Seed: n, Storage: *storageFlag && !liveness, Changes: n%5 == 0, Liveness: liveness}))
+		sum.run(t, sim.Config{Seed: n, Storage: *storageFlag && !liveness, Changes: n%5 == 0, Liveness: liveness})
 	}
 	sum.log(t)
 	t.Logf("fresh seeds from %d on, %.0f a second", from, float64(sum.runs)/time.Since(began).Seconds())
@@ -106,7 +130,9 @@ type total struct {
 	outages map[int]sim.Outages // by cluster size
 }
 
-func (s *total) add(t *testing.T, r sim.Result) {
+// run simulates one configuration and adds its result. A violation fails the test.
+func (s *total) run(t *testing.T, cfg sim.Config) {
+	r := sim.Run(cfg)
 	s.runs++
 	s.forced += r.Forced
 	s.undetectable += r.Undetectable
@@ -126,7 +152,7 @@ func (s *total) add(t *testing.T, r sim.Result) {
 	}
 	if r.Violation != "" {
 		s.bad++
-		t.Errorf("seed %d (%d replicas, %s): %s\n  %s", r.Seed, r.Replicas, r.Policy, r.Violation, reproduceCommand(r))
+		t.Errorf("seed %d (%d replicas, %s): %s\n  %s", r.Seed, r.Replicas, r.Policy, r.Violation, reproduceCommand(cfg))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 	"baton/store/record"
@@ -24,7 +25,7 @@ func startBusy(t *testing.T, seed uint64, replicas int) (c *sim.Scenario, leader
 
 func TestServiceResumesIfTheLeaderLosesLargeFrames(t *testing.T) {
 	for _, replicas := range []int{3, 5} {
-		for seed := range uint64(30) {
+		for seed := uint64(0); seed < 30; seed += uint64(batontest.Stride(10)) {
 			c, old, first := startBusy(t, seed, replicas)
 			c.Do("heavy " + old)
 			c.Do("lose-large " + old)
@@ -40,7 +41,7 @@ func TestServiceResumesIfTheLeaderLosesLargeFrames(t *testing.T) {
 }
 
 func TestServiceResumesIfOnlyOneHostDeliversLargeFrames(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := uint64(0); seed < 30; seed += uint64(batontest.Stride(10)) {
 		c, _, _ := startBusy(t, seed, 3)
 		good := fmt.Sprintf("n%d", 1+seed%3)
 		for _, n := range c.Nodes() {
@@ -55,7 +56,7 @@ func TestServiceResumesIfOnlyOneHostDeliversLargeFrames(t *testing.T) {
 }
 
 func TestElectionsBackOffWhileEveryLeaderStalls(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := uint64(0); seed < 10; seed += uint64(batontest.Stride(10)) {
 		c, _, first := startBusy(t, seed, 3)
 		for _, n := range c.Nodes() {
 			c.Do("lose-large " + n.ID)

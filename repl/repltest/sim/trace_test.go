@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/repl/repltest/sim"
 )
 
@@ -13,7 +14,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 		sim.Run(sim.Config{Seed: seed, Trace: func(line string) { lines = append(lines, line) }})
 		return lines
 	}
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= 20; seed += uint64(batontest.Stride(7)) {
 		require.Equal(t, trace(seed), trace(seed), "seed %d", seed)
 	}
 }
