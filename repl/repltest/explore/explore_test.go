@@ -42,7 +42,7 @@ func TestExplore(t *testing.T) {
 // single rule rejects all stale frames.
 func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Bug: explore.BugNoSeal}
-	if os.Getenv("BATON_EXHAUSTIVE") == "" {
+	if !batontest.ExhaustiveEnabled() {
 		cfg.Records, cfg.Crashes = 1, 1
 	}
 	r, err := explore.Run(cfg)

@@ -128,7 +128,7 @@
 // "go test ./repl/repltest/sim" runs a few dozen seeds, and has these options:
 //
 //	BATON_TESTS=all        runs several hundred seeds, which detect every injected bug
-//	BATON_EXHAUSTIVE=1     runs several thousand seeds
+//	BATON_EXHAUSTIVE=1     runs several thousand seeds, together with BATON_TESTS=all
 //	BATON_SIM_SECONDS=60   also runs random seeds for that long
 //	-args -from N -count M runs a range of seeds
 //	-seed N -v             runs one seed and prints every event

@@ -45,7 +45,7 @@ func (c seedCounts) count() uint64 {
 	switch {
 	case *countFlag != 0:
 		return *countFlag
-	case os.Getenv("BATON_EXHAUSTIVE") != "":
+	case batontest.ExhaustiveEnabled():
 		return c.exhaustive
 	case batontest.LongEnabled():
 		return c.long
