@@ -45,6 +45,17 @@ func TestIsVoter(t *testing.T) {
 	require.False(t, p.InSync())
 }
 
+func TestAcks(t *testing.T) {
+	require.Empty(t, member(t, "d1", "d2").Acks("n2", nil), "another disk")
+	require.Empty(t, member(t, "", "d1").Acks("n2", nil), "no disk is registered")
+
+	p := member(t, "d1", "d1")
+	p.Prog.Sent(300)
+	_, err := p.Prog.Acked(200, 150, 300, t0)
+	require.NoError(t, err)
+	require.Equal(t, []quorum.Ack{{Node: "n2", Received: 200, Flushed: 150}}, p.Acks("n2", nil))
+}
+
 func TestLearnerReplacesPreviousIncarnation(t *testing.T) {
 	line := tally.LeaderState{Commit: 100, EpochEnd: 50, RequiresQuorum: true}
 	p := member(t, "d1", "d2")
