@@ -58,7 +58,7 @@ func requireIndex(t *testing.T, disk vfs.FS, want string, damage ...any) {
 func TestDamagedIndexFileNeverChangesTheContent(t *testing.T) {
 	disks, want := indexRuns(t)
 	for path, b := range indexFiles(t, disks[2]) {
-		for at := 0; at < len(b); at += batontest.Stride(23) {
+		for at := 0; at < len(b); at += max(batontest.Stride(47), batontest.ExhaustiveStride(5)) {
 			disk := disks[2].Clone()
 			editFile(t, disk, path, func(b []byte) []byte {
 				b[at] ^= 1 << (at % 8)

@@ -118,7 +118,7 @@ func allocatedBytes() uint64 {
 // keys, clicks and sizes. The seed also selects the screen's noun. Every frame must be safe and of
 // bounded cost.
 func FuzzScreens(f *testing.F) {
-	for i := 0; i < len(hostileTexts); i += batontest.Stride(7) {
+	for i := 0; i < len(hostileTexts); i += max(batontest.Stride(7), batontest.ExhaustiveStride(3)) {
 		f.Add(hostileTexts[i], uint64(i))
 	}
 	f.Fuzz(func(t *testing.T, text string, seed uint64) {

@@ -144,7 +144,7 @@ func plain(r rune) rune {
 // TestClientLibraryFeaturesOnActiveMQ checks that the tours get the same results from ActiveMQ,
 // except for the documented differences.
 func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
-	batontest.Long(t, "starts ActiveMQ")
+	batontest.Exhaustive(t, "starts ActiveMQ")
 	t.Parallel()
 	address, _ := activeMQ(t)
 	for name, command := range tours {

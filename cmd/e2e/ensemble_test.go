@@ -18,7 +18,7 @@ import (
 // then both the ZooKeeper leader and the Baton leader. Finally, all servers are unavailable for a
 // while.
 func TestDemoOnARealEnsemble(t *testing.T) {
-	batontest.Long(t, "starts three Java processes")
+	batontest.Exhaustive(t, "starts three Java processes")
 	t.Parallel()
 	ensembletest.RequireInstalled(t)
 	o := batonWithin(t, 5*patience, nil, "", "demo", "--headless", "-o", "json", "--for", "14s", "--rate", "200", "--zk", "ensemble",

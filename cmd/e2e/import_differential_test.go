@@ -44,6 +44,7 @@ func TestImportedClusterBehavesLikeActiveMQ(t *testing.T) {
 		require.Equal(t, string(want), strings.Join(got, "\n")+"\n")
 	}
 	t.Run("ActiveMQ", func(t *testing.T) {
+		batontest.Exhaustive(t, "checks only the expected observations")
 		t.Parallel()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 		defer cancel()

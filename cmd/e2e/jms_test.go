@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,6 +27,9 @@ const briefJVM = "-XX:TieredStopAtLevel=1"
 // four-byte characters in STOMP messages.
 var jmsPrograms = []string{"text", "kinds", "compressed", "acknowledge", "redelivery", "browse", "poll", "xa",
 	"durable", "reply", "refusals", "composite", "produce", "consume", "backlog", "stomp", "emoji"}
+
+// jmsBulkPrograms lists the programs that send thousands of messages.
+var jmsBulkPrograms = []string{"produce", "consume", "backlog"}
 
 // runJMS runs JMS programs, and calls lose in the middle of each to interrupt its broker.
 func runJMS(t *testing.T, client, uri, stomp string, lose func(), programs ...string) {
@@ -108,7 +112,11 @@ func TestJMSProgramsSurviveFailover(t *testing.T) {
 			}
 			t.Parallel()
 			c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
-			runJMS(t, client, openWire(c), uri(c), func() { failOver(t, c) }, jmsPrograms...)
+			programs := slices.Clone(jmsPrograms)
+			if !batontest.ExhaustiveEnabled() {
+				programs = slices.DeleteFunc(programs, func(p string) bool { return slices.Contains(jmsBulkPrograms, p) })
+			}
+			runJMS(t, client, openWire(c), uri(c), func() { failOver(t, c) }, programs...)
 		})
 	}
 }

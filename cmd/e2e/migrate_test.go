@@ -174,7 +174,7 @@ func TestMigrateActiveMQ(t *testing.T) {
 }
 
 func TestMigrateActiveMQEdgeCases(t *testing.T) {
-	batontest.Long(t, "starts ActiveMQ")
+	batontest.Exhaustive(t, "starts ActiveMQ")
 	t.Parallel()
 	stomp, there := activeMQ(t)
 	here := startBroker(t)

@@ -88,7 +88,7 @@ func runTortureRound(t *testing.T, round time.Duration) (report tortureReport) {
 func TestTortureWithStorageFaults(t *testing.T) {
 	baton(t, "", "dev", "torture", "--storage-faults=false", "--fault", "flip-log:n1@1s").refused(t, exitUsage,
 		"--storage-faults", "random plans")
-	batontest.Long(t, "launches a cluster")
+	batontest.Exhaustive(t, "launches a cluster")
 	t.Parallel()
 	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "-o", "json", "--data-dir", memoryDir(t),
 		"--fault", "stray-files@1s,stop:n3@1s,kill-all@5s,flip-tail:n1@5s,flip-tail:n2@5s,start:n1@5s,start:n3@5s,restart@8s",

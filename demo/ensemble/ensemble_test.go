@@ -121,7 +121,7 @@ func retryOnDisconnect(ctx context.Context, do func() error) error {
 // With two of three servers down, the third reports no quorum and WaitReady fails. The data survives
 // the restart.
 func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
-	batontest.Long(t, "starts three Java processes")
+	batontest.Exhaustive(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
 	pace, ok := fourletter.QueryTiming(t.Context(), e.Addresses())
 	require.True(t, ok)

@@ -29,7 +29,7 @@ import (
 // been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
 	seed := batontest.Seed(t)
-	runs := 10 / batontest.Stride(10)
+	runs := 10 / max(batontest.Stride(10), batontest.ExhaustiveStride(3))
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {

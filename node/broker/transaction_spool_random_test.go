@@ -39,7 +39,7 @@ const poolMemory = 1 << 20 // the memory for transactions, and that for waiting 
 // No transaction of a worker fails or waits for ever, although a second stage needs the same memory.
 func TestRandomWorkersShareTheTransactionMemory(t *testing.T) {
 	seed := batontest.Seed(t)
-	for run := 0; run < 60 && !t.Failed(); run += batontest.Stride(15) {
+	for run := 0; run < 60/batontest.ExhaustiveStride(2) && !t.Failed(); run += batontest.Stride(15) {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(run)))
 			pool := workerPool{
