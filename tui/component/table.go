@@ -12,6 +12,8 @@ type Column struct {
 	Title string
 	Width int
 	Right bool // align the cells to the right
+	// Distinct, if not nil, shortens the cells of a column that identifies the rows. See [CutDistinct].
+	Distinct Cutter
 }
 
 // Horizontal spaces of a table, in cells.
@@ -53,14 +55,35 @@ func (t Table) Render(th style.Theme, w, h int) []string {
 	visibleRows := h - 1
 	first := Scroll(t.Cursor, visibleRows, len(t.Rows))
 	end := min(first+visibleRows, len(t.Rows))
-	for i := first; i < end; i++ {
-		out = append(out, t.renderRow(th, i, widths))
+	for i, cells := range t.shortenNames(th, t.Rows[first:end], widths) {
+		out = append(out, t.renderRow(th, first+i, t.joinCells(cells, widths)))
 	}
 	return out
 }
 
-func (t Table) renderRow(th style.Theme, i int, widths []int) string {
-	text := t.joinCells(t.Rows[i], widths)
+// shortenNames returns a copy of the rows in which the cells of each column with a Distinct function fit their width.
+func (t Table) shortenNames(th style.Theme, rows [][]string, widths []int) [][]string {
+	out := make([][]string, len(rows))
+	for y, cells := range rows {
+		out[y] = make([]string, len(t.Columns))
+		copy(out[y], cells)
+	}
+	for x, c := range t.Columns {
+		if c.Distinct == nil {
+			continue
+		}
+		names := make([]string, len(out))
+		for y := range out {
+			names[y] = out[y][x]
+		}
+		for y, name := range CutDistinct(names, widths[x], th.Glyphs.Ellipsis, c.Distinct) {
+			out[y][x] = name
+		}
+	}
+	return out
+}
+
+func (t Table) renderRow(th style.Theme, i int, text string) string {
 	switch {
 	case i == t.Cursor && t.Focus:
 		return th.Paint(style.Focus, th.Glyphs.Cursor+" ") + th.PaintAll(style.Strong, text)
@@ -77,10 +100,7 @@ func (t Table) joinCells(cells []string, widths []int) string {
 		if w <= 0 {
 			continue
 		}
-		cell := ""
-		if i < len(cells) {
-			cell = cells[i]
-		}
+		cell := cells[i]
 		if out != "" {
 			out += spaces(columnGap)
 		}

@@ -110,7 +110,7 @@ func Cut(s string, w int, tail string) string {
 	return ansi.Truncate(s, w, tail)
 }
 
-// CutMiddle shortens plain text to at most w cells by replacing its middle with a marker. It keeps
+// CutMiddle shortens text to at most w cells by replacing its middle with a marker. It keeps
 // more of the end than of the start, because long names often share a prefix.
 func CutMiddle(s string, w int, tail string) string {
 	width := Width(s)
@@ -125,7 +125,11 @@ func CutMiddle(s string, w int, tail string) string {
 	}
 	start := ansi.Truncate(s, startWidth, "")
 	endWidth := room - Width(start)
-	return start + tail + ansi.TruncateLeft(s, width-endWidth, "")
+	end := ansi.TruncateLeft(s, width-endWidth, "")
+	if Width(end) > endWidth { // the cut is inside a wide character
+		end = ansi.TruncateLeft(s, width-endWidth+1, "")
+	}
+	return start + tail + end
 }
 
 // Pad truncates or pads s to exactly w cells, aligned to the left.

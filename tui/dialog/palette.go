@@ -210,8 +210,8 @@ func (p *Palette) View(a Area) []string {
 	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), notice}
 	rows := h - 4 // without the borders, the input and the line below it
 	firstRow := component.Scroll(p.cursor, rows, len(matches))
-	for i := firstRow; i < len(matches) && i < firstRow+rows; i++ {
-		lines = append(lines, renderEntry(t, matches[i], i == p.cursor, w))
+	for i, e := range shortenNames(t, matches[firstRow:min(len(matches), firstRow+max(0, rows))], w) {
+		lines = append(lines, renderEntry(t, e, firstRow+i == p.cursor))
 	}
 	if len(matches) == 0 && p.refused == nil {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
@@ -237,14 +237,29 @@ func (p *Palette) hints(t style.Theme, w int) (keys, notice string) {
 	return keys, notice
 }
 
-// renderEntry draws the name, key and help of an entry for a palette that is w cells wide.
-func renderEntry(t style.Theme, e Entry, selected bool, w int) string {
+// shortenNames returns a copy of the entries with names that fit a palette of w cells.
+func shortenNames(t style.Theme, entries []Entry, w int) []Entry {
+	const spacing = 5 // the cursor column, the gap before the help and the right margin
+	nameWidth := w / 2
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	entries = slices.Clone(entries)
+	for i, name := range component.CutDistinct(names, nameWidth, t.Glyphs.Ellipsis, component.CutMiddle) {
+		if component.Width(names[i])+len(entries[i].Help)+spacing > w {
+			entries[i].Name = name
+		}
+	}
+	return entries
+}
+
+// renderEntry draws the name, key and help of an entry. A long name moves the other columns to the right.
+func renderEntry(t style.Theme, e Entry, selected bool) string {
 	const nameWidth, keyWidth = 19, 6
-	name := component.Pad(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
+	name := component.Fill(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
 	if e.Kind == ObjectEntry { // an object has no key, so its name takes both columns
-		const spacing = 5 // the cursor column, the gap before the help and the right margin
-		shortened := component.CutMiddle(e.Name, w-spacing-len(e.Help), t.Glyphs.Ellipsis)
-		name = component.Fill(shortened, nameWidth+1+keyWidth)
+		name = component.Fill(e.Name, nameWidth+1+keyWidth)
 	}
 	if selected {
 		return t.Paint(style.Focus, t.Glyphs.Cursor+" ") + t.Paint(style.Strong, name) + "  " + e.Help

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"slices"
 	"time"
 
 	"baton/node/pkg/textfmt"
@@ -20,27 +21,24 @@ func NodeColumn(s *data.Snapshot) component.Column {
 	return c
 }
 
-// ShortID shortens a node ID to at most w cells. It omits the middle of the ID, unless that makes it equal to another
-// node's ID. It then keeps the part in which the two differ.
-func (f Frame) ShortID(id string, w int) string {
-	ellipsis := f.Theme.Glyphs.Ellipsis
-	short := component.CutMiddle(id, w, ellipsis)
-	for i := range f.Snap.Nodes {
-		other := f.Snap.Nodes[i].ID
-		if other == id || component.CutMiddle(other, w, ellipsis) != short {
-			continue
-		}
-		common := 0
-		for common < min(len(id), len(other)) && id[common] == other[common] {
-			common++
-		}
-		omitted := component.Prefix(id, max(0, common-w/2))
-		if omitted == "" {
-			return component.Cut(id, w, ellipsis)
-		}
-		return component.Cut(ellipsis+id[len(omitted):], w, ellipsis)
+// ShortID shortens a node ID to at most w cells, so that it differs from the short IDs of the other nodes.
+func (f Frame) ShortID(id string, w int) string { return f.ShortName(id, NodeIDs(f.Snap), w) }
+
+// ShortName shortens a name to at most w cells, so that it differs from the short forms of the other names in a list.
+func (f Frame) ShortName(name string, list []string, w int) string {
+	if component.Width(name) <= w {
+		return name
 	}
-	return short
+	names := append(slices.Clip(list), name)
+	return component.CutDistinct(names, w, f.Theme.Glyphs.Ellipsis, component.CutMiddle)[len(list)]
+}
+
+// NodeIDs returns the IDs of s.Nodes, in the same order.
+func NodeIDs(s *data.Snapshot) (ids []string) {
+	for i := range s.Nodes {
+		ids = append(ids, s.Nodes[i].ID)
+	}
+	return ids
 }
 
 // NormalLatency is the duration of a request below which screens do not show the exact value, because it

@@ -42,10 +42,14 @@ func (d *drawing) drawQueues() {
 	if len(s.Queues) == 0 && !s.QueuesAt.IsZero() {
 		spare[0].plot.writeAt(0, style.Dim, "no queues; the first send creates one", "no queues")
 	}
+	var labels []string
+	for _, q := range d.Queues {
+		labels = append(labels, q.Label())
+	}
 	for _, q := range d.Queues {
 		rows := d.addLane(Lane{Queue: q.Name}, pitch)
 		lane := rows[pitch-1]
-		lane.label = d.cursor(lane.lane) + component.CutMiddle(q.Label(), d.labelWidth-2, d.Theme.Glyphs.Ellipsis)
+		lane.label = d.cursor(lane.lane) + d.ShortName(q.Label(), labels, d.labelWidth-2)
 		lane.figure = d.describeQueue(q)
 		d.drawDepth(rows, q, scale)
 	}

@@ -78,7 +78,7 @@ func (m *Model) footerLine() (line string) {
 // table ends with LOST.
 var columns = []component.Column{
 	{Title: "#", Width: 2},
-	{Title: "LOGIN"},
+	{Title: "LOGIN", Distinct: component.Cut},
 	{Title: "HEALTH", Width: 9},
 	{Title: "LESSON", Width: lessonWidth},
 	{Title: "ANSWERS", Width: 11},

@@ -71,7 +71,8 @@ type model struct {
 	reload page.Reload
 	cursor page.Cursor
 
-	figures map[uint64]steadyFigures // by connection ID
+	figures    map[uint64]steadyFigures // by connection ID
+	nameCounts map[string]int           // number of connections with each display name
 }
 
 // listMsg is the result of a request for the client list.
@@ -131,6 +132,10 @@ func (m *model) applyList(msg listMsg) tea.Cmd {
 	m.loaded = true
 	m.all = msg.list
 	m.err = msg.err
+	m.nameCounts = map[string]int{}
+	for _, c := range m.all {
+		m.nameCounts[c.DisplayName()]++
+	}
 	m.smoothFigures()
 	m.updateRows()
 	return m.selectWanted()
@@ -377,4 +382,9 @@ func (m *model) promptDisconnect() tea.Cmd {
 
 func clientName(c adminapi.Connection) string {
 	return component.Clean(cmp.Or(c.DisplayName(), c.Remote))
+}
+
+// nameAndAddress identifies a connection among those with the same name.
+func nameAndAddress(c adminapi.Connection) string {
+	return component.Clean(strings.TrimSpace(c.DisplayName() + " " + c.Remote))
 }

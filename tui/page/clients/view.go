@@ -87,7 +87,7 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 	end := min(first+visibleRows, len(m.rows))
 	table := component.Table{
 		Columns: []component.Column{
-			{Title: "CLIENT"},
+			{Title: "CLIENT", Distinct: component.CutMiddle},
 			{Title: "UNACKED", Width: 7, Right: true},
 			{Title: "OLDEST", Width: 6, Right: true},
 			{Title: "RECV/s", Width: 6, Right: true},
@@ -105,14 +105,17 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 		table.Columns = append(table.Columns, component.Column{Title: "REMOTE", Width: 21})
 	}
 	for _, c := range m.rows[first:end] {
-		table.Rows = append(table.Rows, tableRow(t, c))
+		table.Rows = append(table.Rows, m.tableRow(t, c))
 	}
 	return table.Render(t, w, h)
 }
 
 // tableRow returns the cells of a client, including those of the optional columns.
-func tableRow(t style.Theme, c adminapi.Connection) []string {
+func (m *model) tableRow(t style.Theme, c adminapi.Connection) []string {
 	name := clientName(c)
+	if m.nameCounts[c.DisplayName()] > 1 {
+		name = nameAndAddress(c)
+	}
 	if c.Symptom != "" {
 		name = t.Paint(style.Warn, "! "+name)
 	}

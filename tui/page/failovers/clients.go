@@ -54,12 +54,11 @@ func (v view) renderClientPane(w, h int) []string {
 
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
 func (v view) clientTable(cursor, w, h int) []string {
-	labelWidth := max(18, w/5)
 	table := component.Table{
 		Cursor: cursor,
 		Focus:  true,
 		Columns: []component.Column{
-			{Title: "CLIENT", Width: labelWidth},
+			{Title: "CLIENT", Width: max(18, w/5), Distinct: component.CutMiddle},
 			{Title: "DESTINATIONS"},
 			{Title: "RECONNECT", Width: 14},
 			{Title: "RESENT", Width: 11},
@@ -71,14 +70,14 @@ func (v view) clientTable(cursor, w, h int) []string {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
 	for _, c := range v.run.Clients.Clients {
-		table.Rows = append(table.Rows, v.clientRow(c, labelWidth))
+		table.Rows = append(table.Rows, v.clientRow(c))
 	}
 	return table.Render(v.theme, w, h)
 }
 
 // clientRow returns the cells of a client, including the optional risks. The label of a load client is dimmed.
-func (v view) clientRow(c failover.ClientImpact, labelWidth int) []string {
-	label := component.CutMiddle(c.Label(), labelWidth, v.theme.Glyphs.Ellipsis)
+func (v view) clientRow(c failover.ClientImpact) []string {
+	label := c.Label()
 	if c.Load {
 		label = v.theme.Paint(style.Dim, label)
 	}

@@ -90,7 +90,11 @@ func (l *problemList) listRows(f page.Frame, w, h int) []problemRow {
 func problemHeading(f page.Frame, p *problem.Problem, labelWidth int) string {
 	t := f.Theme
 	severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
-	label := component.Fill(f.ShortID(p.Label, labelWidth), labelWidth)
+	labels := page.NodeIDs(f.Snap)
+	for i := range f.Snap.Problems {
+		labels = append(labels, f.Snap.Problems[i].Label)
+	}
+	label := component.Fill(f.ShortName(p.Label, labels, labelWidth), labelWidth)
 	return severity + " " + t.Paint(style.Strong, label) + " "
 }
 

@@ -323,21 +323,20 @@ func (v view) groupDetailLines(w int) []string {
 // including the selected one.
 func (v view) groupTable(w, visible int) component.Table {
 	first := component.Scroll(v.groupCursor.At, visible, len(v.groups))
-	originWidth := max(12, w/5)
 	table := component.Table{
 		Cursor: v.groupCursor.At - first,
 		Focus:  true,
 		Columns: []component.Column{
 			{Title: "COUNT", Width: 9, Right: true},
-			{Title: "ORIGIN", Width: originWidth},
-			{Title: "REASON"},
+			{Title: "ORIGIN", Width: max(12, w/5), Distinct: component.CutMiddle},
+			{Title: "REASON", Distinct: component.Cut},
 			{Title: "LAST", Width: 6, Right: true},
 		},
 	}
 	for _, g := range v.groups[first:min(len(v.groups), first+visible)] {
 		table.Rows = append(table.Rows, []string{
 			component.Grouped(uint64(g.Count)),
-			v.originCell(g.Letter, originWidth),
+			originCell(g.Letter),
 			component.Clean(g.Reason),
 			textfmt.Age(v.s.At, g.Last),
 		})
@@ -345,9 +344,9 @@ func (v view) groupTable(w, visible int) component.Table {
 	return table
 }
 
-func (v view) originCell(l deadletter.Letter, w int) string {
+func originCell(l deadletter.Letter) string {
 	origin := escape.Name(component.Prefix(l.Origin, shownCauseMax))
-	return component.CutMiddle(cmp.Or(origin, "-"), w, v.t.Glyphs.Ellipsis)
+	return cmp.Or(origin, "-")
 }
 
 func (v view) dateTime(t time.Time) string { return t.In(v.s.At.Location()).Format(time.DateTime) }

@@ -141,17 +141,23 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	if d.page.Next != "" {
 		box.Right = "first " + box.Right
 	}
-	return a.Render(box, d.scheduleTable().Render(t, a.Inner(), a.LowerRows()-2))
+	return a.Render(box, d.scheduleTable(a.Inner()).Render(t, a.Inner(), a.LowerRows()-2))
 }
 
-// scheduleTable returns a table with one row per scheduled message.
-func (d *schedulesDialog) scheduleTable() component.Table {
+// scheduleTable returns a table of w cells with one row per scheduled message.
+func (d *schedulesDialog) scheduleTable(w int) component.Table {
+	const maxRepeatWidth = 22
+	repeatWidth := len("REPEAT")
+	for i := range d.page.Schedules {
+		repeatWidth = max(repeatWidth, min(len(d.page.Schedules[i].Recurrence()), maxRepeatWidth))
+	}
 	table := component.Table{
 		Columns: []component.Column{
+			{Title: "ID", Width: 8, Distinct: component.CutMiddle},
 			{Title: "NEXT", Width: 12},
-			{Title: "REPEAT", Width: 22},
-			{Title: "DESTINATION", Width: 18},
-			{Title: "BODY"},
+			{Title: "REPEAT", Width: repeatWidth},
+			{Title: "DESTINATION", Width: max(13, w/6), Distinct: component.CutMiddle},
+			{Title: "BODY", Distinct: component.Cut},
 		},
 		Cursor: d.cursor.At,
 		Focus:  true,
@@ -175,7 +181,7 @@ func (d *schedulesDialog) scheduleRow(schedule *adminapi.Schedule) []string {
 	} else if schedule.Binary != nil {
 		body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"
 	}
-	return []string{next, schedule.Recurrence(), schedule.Destination, body}
+	return []string{schedule.ID, next, schedule.Recurrence(), schedule.Destination, body}
 }
 
 // renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.

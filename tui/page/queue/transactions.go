@@ -13,7 +13,6 @@ import (
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/page"
-	"baton/tui/style"
 )
 
 // transactionsDialog lists the prepared XA transactions, oldest first.
@@ -133,15 +132,15 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 	if d.err != nil || len(d.list) == 0 {
 		return renderPlaceholder(a, box, d.loading, d.err, "no prepared transactions")
 	}
-	table := d.transactionTable(a.Theme, a.Inner())
+	table := d.transactionTable()
 	return a.Render(box, table.Render(a.Theme, a.Inner(), a.LowerRows()-2))
 }
 
-// transactionTable returns a table of w cells with one row per prepared transaction.
-func (d *transactionsDialog) transactionTable(t style.Theme, w int) component.Table {
+// transactionTable returns a table with one row per prepared transaction.
+func (d *transactionsDialog) transactionTable() component.Table {
 	table := component.Table{
 		Columns: []component.Column{
-			{Title: "ID"},
+			{Title: "ID", Distinct: component.CutMiddle},
 			{Title: "AGE", Width: 8, Right: true},
 			{Title: "SENDS", Width: 6, Right: true},
 			{Title: "ACKS", Width: 6, Right: true},
@@ -150,11 +149,10 @@ func (d *transactionsDialog) transactionTable(t style.Theme, w int) component.Ta
 		Cursor: d.cursor.At,
 		Focus:  true,
 	}
-	idWidth := table.Widths(w)[0]
 	for _, tx := range d.list {
 		age := max(0, d.owner.ctx.Live.At.Sub(tx.Prepared.Time()))
 		table.Rows = append(table.Rows, []string{
-			component.CutMiddle(tx.ID, idWidth, t.Glyphs.Ellipsis),
+			tx.ID,
 			textfmt.Duration(age),
 			strconv.Itoa(tx.Sends),
 			strconv.Itoa(tx.Acks),

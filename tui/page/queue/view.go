@@ -214,9 +214,8 @@ func (v view) noMessagesText() string {
 // and the reason replace the size and the state.
 func (v view) messageTable(w int) component.Table {
 	deadLetters := v.hasDeadLetters()
-	originWidth := max(12, w/8)
 	table := component.Table{
-		Columns: messageColumns(deadLetters, originWidth, w),
+		Columns: messageColumns(deadLetters, w),
 		Cursor:  v.cursor.At,
 		Focus:   true,
 	}
@@ -224,7 +223,7 @@ func (v view) messageTable(w int) component.Table {
 		m := &v.result.Messages[i]
 		row := v.sequenceAndTimeCells(m)
 		if deadLetters {
-			row = append(row, v.originCell(v.letters[i], originWidth), component.Clean(v.letters[i].Reason))
+			row = append(row, originCell(v.letters[i]), component.Clean(v.letters[i].Reason))
 		} else {
 			row = append(row, component.Short(float64(m.BodySize)), deliveryState(m))
 		}
@@ -235,9 +234,9 @@ func (v view) messageTable(w int) component.Table {
 
 // messageColumns returns the columns of the message table for a pane of w cells.
 // Dead letters have a body column only in a wide pane.
-func messageColumns(deadLetters bool, originWidth, w int) []component.Column {
+func messageColumns(deadLetters bool, w int) []component.Column {
 	columns := []component.Column{
-		{Title: "SEQUENCE", Width: 10, Right: true},
+		{Title: "SEQUENCE", Width: 10, Right: true, Distinct: component.CutMiddle},
 		{Title: "SENT", Width: 12},
 	}
 	if !deadLetters {
@@ -247,7 +246,7 @@ func messageColumns(deadLetters bool, originWidth, w int) []component.Column {
 			component.Column{Title: "BODY"})
 	}
 	columns = append(columns,
-		component.Column{Title: "ORIGIN", Width: originWidth},
+		component.Column{Title: "ORIGIN", Width: max(12, w/8), Distinct: component.CutMiddle},
 		component.Column{Title: "REASON"})
 	const bodyMinWidth = 110
 	if w >= bodyMinWidth {
@@ -256,9 +255,18 @@ func messageColumns(deadLetters bool, originWidth, w int) []component.Column {
 	return columns
 }
 
+// sequenceText identifies a message in the list. Each priority has its own sequence, so a page with several
+// priorities shows the references.
+func (p *Page) sequenceText(m *adminapi.Message) string {
+	if slices.ContainsFunc(p.result.Messages, func(other adminapi.Message) bool { return other.Priority != m.Priority }) {
+		return m.Ref
+	}
+	return component.Grouped(m.Sequence)
+}
+
 // sequenceAndTimeCells returns the first two cells of a message. A marked message has a check mark.
 func (v view) sequenceAndTimeCells(m *adminapi.Message) []string {
-	sequence := component.Grouped(m.Sequence)
+	sequence := v.sequenceText(m)
 	if v.marked[m.Ref] {
 		sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
 	}
@@ -299,7 +307,7 @@ func (v view) renderMessage(w, h int) []string {
 	if !ok || h < 3 {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
-	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
+	box.Title = v.t.Paint(style.Strong, "message ") + component.CutMiddle(m.ID, w-24, v.t.Glyphs.Ellipsis)
 	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
 	lines := v.messageLines(m, letter, box.Inner(w))
 	return box.Render(v.t, component.Scrolled(&v.scroll, lines, h-2), w, h)

@@ -64,6 +64,9 @@ func (l *List) newTable(t style.Theme, w int) (component.Table, []*column) {
 		}
 		table.Columns = append(table.Columns, component.Column{Title: title, Width: l.columnWidth(c), Right: !c.left})
 	}
+	table.Columns[slices.Index(shown, nameColumn)].Distinct = func(name string, w int, tail string) string {
+		return l.filter.Highlight(t, l.filter.Cut(name, w, tail))
+	}
 	return table, shown
 }
 
@@ -122,7 +125,7 @@ func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown
 	for i, c := range shown {
 		switch {
 		case c == nameColumn:
-			cells[i] = l.filter.Highlight(t, l.filter.Cut(q.Label(), widths[i], t.Glyphs.Ellipsis))
+			cells[i] = q.Label()
 		case c == statusColumn && hasPlannedPause(s, q):
 			cells[i] = t.Paint(style.Dim, plannedPause)
 		case !s.QueuesStale || c.stale == staleUnchanged:

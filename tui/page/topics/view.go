@@ -82,7 +82,7 @@ func (m *model) renderTable(w, h int) []string {
 		Focus:  true,
 		Dim:    m.err != nil || m.reload.Overdue(m.ctx.Live.At),
 		Columns: []component.Column{
-			{Title: "TOPIC"},
+			{Title: "TOPIC", Distinct: component.CutMiddle},
 			numberColumn("SUBS"),
 			numberColumn("DURABLE"),
 			numberColumn("IN/s"),
@@ -92,16 +92,15 @@ func (m *model) renderTable(w, h int) []string {
 			numberColumn("DELIVERED"),
 		},
 	}
-	nameWidth := table.Widths(w)[0]
 	end := max(first, min(len(m.rows), first+visibleRows))
 	for _, topic := range m.rows[first:end] {
-		table.Rows = append(table.Rows, m.topicRow(topic, nameWidth))
+		table.Rows = append(table.Rows, m.topicRow(topic))
 	}
 	return table.Render(m.ctx.Theme, w, h)
 }
 
 // topicRow returns the cells of a topic. If the topic drops messages, its name and that count are highlighted.
-func (m *model) topicRow(topic adminapi.Topic, nameWidth int) []string {
+func (m *model) topicRow(topic adminapi.Topic) []string {
 	t := m.ctx.Theme
 	figure := func(n float64) string {
 		if topic.Wildcard { // messages are counted under their own topics
@@ -109,7 +108,7 @@ func (m *model) topicRow(topic adminapi.Topic, nameWidth int) []string {
 		}
 		return component.Short(n)
 	}
-	name := nameCell(t, topic, nameWidth)
+	name := nameCell(t, topic)
 	dropped := figure(float64(topic.Dropped))
 	if m.isDropping(topic) {
 		name = t.Paint(style.Warn, name)
@@ -127,13 +126,13 @@ func (m *model) topicRow(topic adminapi.Topic, nameWidth int) []string {
 	}
 }
 
-// nameCell returns the name of a topic in at most w cells. An exclamation mark precedes a topic with a problem.
-func nameCell(t style.Theme, topic adminapi.Topic, w int) string {
+// nameCell returns the name of a topic. An exclamation mark precedes a topic with a problem.
+func nameCell(t style.Theme, topic adminapi.Topic) string {
 	name := escape.Name(topic.Name)
 	if topic.Symptom != "" {
-		return t.Paint(style.Warn, component.CutMiddle("! "+name, w, t.Glyphs.Ellipsis))
+		return t.Paint(style.Warn, "! "+name)
 	}
-	return component.CutMiddle(name, w, t.Glyphs.Ellipsis)
+	return name
 }
 
 // isDropping reports whether the topic has dropped a message within recentDrop.
@@ -185,11 +184,11 @@ func subscriptionTable(list []subscription, w int) component.Table {
 	table := component.Table{
 		Cursor: -1,
 		Columns: []component.Column{
-			{Title: "CLIENT", Width: max(12, w/4)},
+			{Title: "CLIENT", Width: max(12, w/4), Distinct: component.CutMiddle},
 			{Title: "STATE", Width: 9},
 			{Title: "BACKLOG", Width: 7, Right: true},
 			{Title: "DROPPED", Width: 7, Right: true},
-			{Title: "SUBSCRIPTION"},
+			{Title: "SUBSCRIPTION", Distinct: component.Cut},
 		},
 	}
 	for _, s := range list {
