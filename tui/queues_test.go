@@ -38,7 +38,7 @@ func TestQueueScreen(t *testing.T) {
 		settle(t, m, "n")
 		settle(t, m, "p", "h", "i", "esc", "M", "esc")
 		require.Equal(t, []string{"browse orders after "}, withoutClientLists(queues))
-		settle(t, m, "p", "h", "i", "enter", "M", "enter", "M", "*", "x", "enter", "P", "y")
+		settle(t, m, "p", "h", "i", "enter", "M", "enter", "M", "*", "x", "enter", "y", "P", "y")
 		var changes []string
 		for _, d := range withoutClientLists(queues) {
 			if d != "browse orders after " {

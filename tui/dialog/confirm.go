@@ -5,7 +5,6 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/tui/component"
 	"baton/tui/style"
 )
 
@@ -111,16 +110,8 @@ func (c *Confirm) View(a Area) []string {
 		role = style.Warn
 	}
 
-	// Wrap the text, and truncate it so that the input stays visible.
-	var lines []string
-	for _, s := range text {
-		lines = append(lines, component.Paragraph(t, role, "", s, a.Inner())...)
-	}
-	textRows := max(0, a.H-2-len(input)) // without the borders and the input
-	lines = lines[:min(len(lines), textRows)]
-
-	const minTitleWidth, titleMargin = 8, 10
-	title := component.CutMiddle(q.Title, max(minTitleWidth, a.W-titleMargin), t.Glyphs.Ellipsis)
+	textRows := a.H - 2 - len(input) // without the borders and the input
+	title, lines := a.layoutQuestion(q.Title, text, role, textRows)
 	box := a.Box(title+"?", "")
 	box.Footer = t.Paint(style.Strong, keys)
 	return a.Render(box, append(lines, input...))

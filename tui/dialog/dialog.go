@@ -9,6 +9,7 @@ package dialog
 import (
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/style"
 )
@@ -41,6 +42,25 @@ func (a Area) Inner() int { return component.Box{Pad: true}.Inner(a.W) }
 // Render draws a dialog across the full width. It omits the lines that do not fit.
 func (a Area) Render(box component.Box, lines []string) []string {
 	return box.Render(a.Theme, lines, a.W, min(len(lines)+2, a.H))
+}
+
+// layoutQuestion fits a title into the border, and wraps the text into at most the given number of rows. A title
+// names the target of an action, so the text repeats a title that had to be shortened.
+func (a Area) layoutQuestion(title string, text []string, role style.Role, rows int) (shortTitle string, lines []string) {
+	const minTitleWidth, titleMargin = 8, 10
+	shortTitle = component.CutMiddle(title, max(minTitleWidth, a.W-titleMargin), a.Theme.Glyphs.Ellipsis)
+	if shortTitle != title {
+		fullTitle := component.CutMiddle(title, a.Inner()*rows/2, a.Theme.Glyphs.Ellipsis) // leaves rows for the text
+		text = append([]string{fullTitle}, text...)
+	}
+	for _, paragraph := range text {
+		for _, wrapped := range textfmt.Wrap(paragraph, a.Inner()) {
+			for _, line := range component.Break(wrapped, a.Inner()) {
+				lines = append(lines, a.Theme.Paint(role, line))
+			}
+		}
+	}
+	return shortTitle, lines[:max(0, min(len(lines), rows))]
 }
 
 // Dialog is a modal box below the screen. Only the dialog on top of the stack is drawn, and it receives

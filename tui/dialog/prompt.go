@@ -1,17 +1,19 @@
 package dialog
 
 import (
+	"strings"
+
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/tui/component"
 	"baton/tui/style"
 )
 
 // Prompt asks for one line of text.
 type Prompt struct {
-	Title, Text string
-	Input       *Input
-	OnSubmit    func(text string) tea.Cmd // receives the entered text after the prompt has closed
+	Title    string
+	Text     string // a newline starts a paragraph
+	Input    *Input
+	OnSubmit func(text string) tea.Cmd // receives the entered text after the prompt has closed
 }
 
 // HandleKey implements [Dialog].
@@ -30,7 +32,8 @@ func (p *Prompt) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (p *Prompt) View(a Area) []string {
-	lines := component.Paragraph(a.Theme, style.Text, "", p.Text, a.Inner())
+	textRows := a.H - 4 // without the borders and the input
+	title, lines := a.layoutQuestion(p.Title, strings.Split(p.Text, "\n"), style.Text, textRows)
 	lines = append(lines, "", "> "+p.Input.View(a.Theme))
-	return a.Render(a.Box(p.Title, "enter confirm  esc cancel"), lines)
+	return a.Render(a.Box(title, "enter confirm  esc cancel"), lines)
 }

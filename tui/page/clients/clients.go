@@ -302,28 +302,24 @@ func (m *model) hasSelection() bool {
 // updateRows applies the filter and keeps the cursor on the same client.
 // It also counts the rows with a risky setting.
 func (m *model) updateRows() {
-	selectedID := m.selectedClient().ID
 	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
 		return !m.isInView(c) || !slices.ContainsFunc(searchFields(c), filter.Match)
 	})
 	m.risky = 0
+	var keys []string
 	for _, c := range m.rows {
+		keys = append(keys, connectionKey(c))
 		if len(c.RiskCodes()) > 0 {
 			m.risky++
 		}
 	}
 
+	m.cursor.SetRows(keys)
 	if m.linked {
 		// Select the client that a link named, or no row (-1) if that client is not listed.
 		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Remote == m.linkedAddress })
-		return
 	}
-	selectedRow := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == selectedID })
-	if selectedRow >= 0 {
-		m.cursor.At = selectedRow
-	}
-	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 }
 
 // isInView reports whether the current view lists a client.
@@ -366,12 +362,12 @@ func (m *model) promptDisconnect() tea.Cmd {
 		}
 		waiting := m.ctx.Status.Info("waiting for the leader" + m.ctx.Theme.Glyphs.Ellipsis)
 		disconnect := m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
-			return disconnectMsg{name: clientName(c), err: queues.Disconnect(ctx, c.ID, blockFor)}
+			return disconnectMsg{name: clientName(c), err: disconnectClient(ctx, queues, c, blockFor)}
 		})
 		return tea.Batch(waiting, disconnect)
 	}
 	return m.ctx.OpenDialog(&dialog.Prompt{
-		Title: "disconnect " + clientName(c),
+		Title: "disconnect " + nameAndAddress(c),
 		Input: dialog.NewInput("", 16),
 		Text: "The client's " + textfmt.Count(c.Unacked, "unacknowledged message") + " will be redelivered. " +
 			"Most clients reconnect immediately. " +
@@ -379,6 +375,21 @@ func (m *model) promptDisconnect() tea.Cmd {
 		OnSubmit: submit,
 	})
 }
+
+// disconnectClient closes the connection c, unless the present leader does not list it.
+func disconnectClient(ctx context.Context, queues page.Queues, c adminapi.Connection, blockFor time.Duration) error {
+	list, err := queues.Connections(ctx, "")
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(list, func(other adminapi.Connection) bool { return connectionKey(other) == connectionKey(c) }) {
+		return fmt.Errorf("the connection of %s has already ended; select the client again", nameAndAddress(c))
+	}
+	return queues.Disconnect(ctx, c.ID, blockFor)
+}
+
+// connectionKey identifies a connection. The ID alone does not, because each new leader reuses the IDs.
+func connectionKey(c adminapi.Connection) string { return fmt.Sprintf("%d %s", c.ID, c.Remote) }
 
 func clientName(c adminapi.Connection) string {
 	return component.Clean(cmp.Or(c.DisplayName(), c.Remote))

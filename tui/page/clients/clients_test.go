@@ -73,7 +73,21 @@ func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
 	d.Send(listMsg{list: []adminapi.Connection{{ID: 7, Remote: "10.0.0.1:1", Name: "bystander"}}})
 	require.Contains(t, d.View(), "no client is selected")
 	d.Send(page.Down, "d", "enter")
-	require.Contains(t, queues.Calls, "disconnect 7 for 0s")
+	require.Contains(t, d.Context.Status.Text, "bystander 10.0.0.1:1 has already ended")
+	require.NotContains(t, queues.Calls, "disconnect 7 for 0s", "the leader has given this ID to another client")
+}
+
+func TestSimilarClientsHaveDifferentRows(t *testing.T) {
+	d, _ := start(t, 80, 24)
+	const prefix = "billing-service-production-worker-"
+	d.Send(listMsg{list: []adminapi.Connection{
+		{ID: 1, Remote: "10.0.0.1:1", Name: prefix + "a"},
+		{ID: 2, Remote: "10.0.0.1:2", Name: prefix + "b"},
+		{ID: 3, Remote: "10.0.0.1:3", Name: "shop"},
+		{ID: 4, Remote: "10.0.0.1:4", Name: "shop"},
+	}})
+	require.Regexp(t, `(?s)worker-a .*worker-b .*shop 10.0.0.1:3 .*shop 10.0.0.1:4 `, d.View())
+	require.Contains(t, d.Send(page.Bottom, "d").View(), "disconnect shop 10.0.0.1:4")
 }
 
 func TestOnlySlowClientsChangeTheirRow(t *testing.T) {

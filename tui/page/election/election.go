@@ -3,8 +3,6 @@
 package election
 
 import (
-	"slices"
-
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/data"
@@ -48,8 +46,11 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	const firstRowY = 2 // the members start below the border and the column titles
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
-		s := p.ctx.Live
-		p.cursor.FollowLeader(slices.IndexFunc(memberRows(s), func(r row) bool { return r.node == s.Leader }))
+		var ids []string
+		for _, r := range memberRows(p.ctx.Snap) {
+			ids = append(ids, r.node)
+		}
+		p.cursor.FollowLeader(ids, p.ctx.Snap.Leader)
 	case page.OpenMsg:
 		if msg.Problem != nil { // the problem concerns the cluster or ZooKeeper, not a member
 			p.cursor.At = page.NoRow

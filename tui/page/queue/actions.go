@@ -99,6 +99,30 @@ func (p *Page) promptPublish() tea.Cmd {
 	})
 }
 
+// describeTargets counts and names the target messages for a question. The first few have a line each, with their
+// ID and the start of their body. One more paragraph lists the sequence numbers of the others.
+func (p *Page) describeTargets() (count string, text []string) {
+	const maxLines, bodyWidth = 4, 40
+	targets := p.targetMessages()
+	var others []string
+	for i, m := range targets {
+		if i >= maxLines {
+			others = append(others, p.sequenceText(&m))
+			continue
+		}
+		body := component.Cut(previewBody(&m), bodyWidth, p.ctx.Theme.Glyphs.Ellipsis)
+		id := component.CutMiddle(m.ID, p.ctx.W, p.ctx.Theme.Glyphs.Ellipsis)
+		text = append(text, fmt.Sprintf("Sequence %s (%s): %s", p.sequenceText(&m), id, body))
+	}
+	if len(others) > 0 {
+		text = append(text, "Also "+strings.Join(others, ", ")+".")
+	}
+	if len(p.marked) > 0 {
+		return textfmt.Count(len(targets), "marked message"), text
+	}
+	return "1 message", text
+}
+
 // promptMove asks for a target queue, and then moves the marked or selected messages. A leading "*" in the
 // answer moves all messages.
 func (p *Page) promptMove() tea.Cmd {
@@ -107,10 +131,11 @@ func (p *Page) promptMove() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
+	count, targets := p.describeTargets()
 	return p.ctx.OpenDialog(&dialog.Prompt{
-		Title: "move " + textfmt.Count(len(refs), "message") + " from " + name,
+		Title: "move " + count + " from " + name,
 		Input: dialog.NewInput("", maxInputLength),
-		Text: "Enter the target queue, such as /queue/orders. " +
+		Text: strings.Join(targets, "\n") + "\nEnter the target queue, such as /queue/orders. " +
 			"Leave empty to return dead letters to their origins. Type * first to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			target, all := strings.CutPrefix(text, "*")
@@ -123,16 +148,16 @@ func (p *Page) promptMove() tea.Cmd {
 	})
 }
 
-// startMove moves messages out of a queue. On an attached cluster, it asks before it moves all of them.
+// startMove moves messages out of a queue. It asks before it moves all of them.
 func (p *Page) startMove(queue string, move adminapi.Move) tea.Cmd {
-	p.marked = nil
 	start := func() tea.Cmd {
+		p.marked = nil
 		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			progress, err := q.MoveMessages(ctx, queue, move)
 			return formatProgress("moved", progress), err
 		})
 	}
-	if !move.All || p.ctx.Launched {
+	if !move.All {
 		return start()
 	}
 	text := []string{
@@ -147,8 +172,9 @@ func (p *Page) confirmDelete() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to delete")
 	}
-	title := "delete " + textfmt.Count(len(refs), "message") + " from " + p.name
-	text := []string{"Deletion is permanent. Unacknowledged messages are kept."}
+	count, targets := p.describeTargets()
+	title := "delete " + count + " from " + p.name
+	text := append(targets, "Deletion is permanent. Unacknowledged messages are kept.")
 	return p.ctx.Confirm(title, text, p.name, p.purgeAction("deleted", refs))
 }
 

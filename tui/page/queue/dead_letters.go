@@ -155,8 +155,6 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 	p.showGroups = false
 	p.group = g
 	p.search = ""
-	p.result = adminapi.Page{}
-	p.letters = nil
 	return p.loadPage([]string{""}) // the empty cursor selects the first page
 }
 
@@ -249,9 +247,12 @@ func (p *Page) confirmRetry() tea.Cmd {
 	origin := escape.Name(g.Origin)
 	const maxReasonWidth = 180
 	text := []string{
-		"Reason: " + component.Cut(component.Clean(g.Reason), maxReasonWidth, p.ctx.Theme.Glyphs.Ellipsis),
+		"Group " + g.ID + ": " + component.CutMiddle(component.Clean(g.Reason), maxReasonWidth, p.ctx.Theme.Glyphs.Ellipsis),
 		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
 		"Fix the cause first, or the messages are dead-lettered again.",
+	}
+	if !p.showGroups && p.search != "" {
+		text = append(text, "This includes the messages of the group that the search hides.")
 	}
 	title := "retry " + textfmt.Count(g.Count, "dead letter") + " from " + origin
 	return p.ctx.Confirm(title, text, name, func() tea.Cmd { return p.startRetry(name, g) })

@@ -64,9 +64,10 @@ type browser struct {
 	search     string   // text to search for, or "=" followed by a selector
 	pageStarts []string // pagination cursors of the previous pages and the current page
 
-	loading  bool     // a browse request is pending
-	waiting  bool     // the title shows "loading" because the user started the request
-	counters counters // queue statistics at the time of the last request
+	query    messageQuery // the last request
+	loading  bool         // a browse request is pending
+	waiting  bool         // the title shows "loading" because the user started the request
+	counters counters     // queue statistics at the time of the last request
 
 	result    adminapi.Page         // the IDs and headers are escaped
 	letters   []deadletter.Letter   // origin and reason of each message in result
@@ -76,7 +77,7 @@ type browser struct {
 	loadedAt  time.Time // snapshot time at which the last result arrived
 
 	cursor page.Cursor
-	marked map[string]bool // set of marked messages, keyed by message reference
+	marked map[string]bool // marked messages of the current page, by messageKey
 	scroll viewport.Model  // position in the selected message
 
 	triage
@@ -116,8 +117,7 @@ func countersOf(s *data.Snapshot, q *data.QueueRow) counters {
 
 // browseMsg is the result of a browse request.
 type browseMsg struct {
-	queue     string
-	group     *deadletter.Group
+	query     messageQuery
 	result    adminapi.Page
 	schedules adminapi.SchedulePage
 	clients   clients
@@ -421,6 +421,7 @@ func (p *Page) loadMessages(cause loadCause) tea.Cmd {
 		group:   p.group,
 		request: p.browseRequest(),
 	}
+	p.query = query
 	timeout := requestTimeout
 	if p.group != nil {
 		timeout = scanTimeout
@@ -466,8 +467,7 @@ func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 	schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: q.queue})
 	clients, clientsErr := loadClients(ctx, queues, q.queue)
 	return browseMsg{
-		queue:     q.queue,
-		group:     q.group,
+		query:     q,
 		result:    result,
 		schedules: schedules,
 		clients:   clients,
@@ -524,10 +524,10 @@ func (p *Page) reloadIfStale() tea.Cmd {
 	return nil
 }
 
-// applyResult shows the result of a browse request. After an error, it keeps the previous messages.
+// applyResult shows the result of a browse request. An error hides the previous messages.
 func (p *Page) applyResult(msg browseMsg) {
-	if msg.queue != p.name || msg.group != p.group {
-		return // the user has opened another queue or group
+	if msg.query != p.query {
+		return // the user has opened another queue, group, search or page
 	}
 	p.loading = false
 	p.waiting = false
@@ -543,21 +543,23 @@ func (p *Page) applyResult(msg browseMsg) {
 }
 
 // setMessages replaces the page of messages and keeps the cursor on the same message, if it still exists.
+// A message that leaves the page loses its mark.
 func (p *Page) setMessages(result adminapi.Page) {
-	selected, _ := p.selectedMessage()
+	var keys []string
 	p.result = result
 	p.letters = nil
 	for i := range p.result.Messages {
 		m := &p.result.Messages[i]
 		p.letters = append(p.letters, deadletter.Describe(m))
 		escapeMessage(m)
+		keys = append(keys, messageKey(m))
 	}
-	row := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref })
-	if row >= 0 {
-		p.cursor.At = row
-	}
-	p.cursor.At = max(0, min(p.cursor.At, len(p.result.Messages)-1))
+	p.cursor.SetRows(keys)
+	maps.DeleteFunc(p.marked, func(key string, _ bool) bool { return !slices.Contains(keys, key) })
 }
+
+// messageKey identifies a message. The reference alone does not, because a queue can be deleted and created again.
+func messageKey(m *adminapi.Message) string { return m.Ref + " " + m.ID }
 
 // escapeMessage escapes the IDs and the headers of m for display. It does not modify the original header slice.
 func escapeMessage(m *adminapi.Message) {
@@ -586,7 +588,7 @@ func (p *Page) previousPage() tea.Cmd {
 // loadPage replaces the stack of pagination cursors and loads the page for the last cursor.
 func (p *Page) loadPage(starts []string) tea.Cmd {
 	p.pageStarts = starts
-	p.cursor = page.Cursor{}
+	p.setMessages(adminapi.Page{})
 	return p.loadMessages(requestedByUser)
 }
 
@@ -604,31 +606,41 @@ func (p *Page) toggleMark() tea.Cmd {
 	if p.marked == nil {
 		p.marked = map[string]bool{}
 	}
-	if p.marked[m.Ref] {
-		delete(p.marked, m.Ref)
+	key := messageKey(&m)
+	if p.marked[key] {
+		delete(p.marked, key)
 	} else {
-		p.marked[m.Ref] = true
+		p.marked[key] = true
 	}
 	p.cursor.At = min(p.cursor.At+1, len(p.result.Messages)-1)
 	return p.ctx.Status.Info(fmt.Sprintf("%d marked: %sw save to a file", len(p.marked), p.ctx.IfWritable("M move, D delete, ")))
 }
 
 func (p *Page) selectedMessage() (adminapi.Message, bool) {
-	if len(p.result.Messages) == 0 {
+	if len(p.result.Messages) == 0 || p.err != "" {
 		return adminapi.Message{}, false
 	}
 	return p.result.Messages[max(0, min(p.cursor.At, len(p.result.Messages)-1))], true
 }
 
-// selectedRefs returns the references of the marked messages. It defaults to the selected message.
-func (p *Page) selectedRefs() []string {
-	if len(p.marked) > 0 {
-		return slices.Sorted(maps.Keys(p.marked))
+// targetMessages returns the messages that an action affects: the marked ones, or else the selected one.
+func (p *Page) targetMessages() []adminapi.Message {
+	selected, ok := p.selectedMessage()
+	switch {
+	case !ok:
+		return nil
+	case len(p.marked) == 0:
+		return []adminapi.Message{selected}
 	}
-	if m, ok := p.selectedMessage(); ok {
-		return []string{m.Ref}
+	return slices.DeleteFunc(slices.Clone(p.result.Messages), func(m adminapi.Message) bool { return !p.marked[messageKey(&m)] })
+}
+
+// selectedRefs returns the references of the target messages.
+func (p *Page) selectedRefs() (refs []string) {
+	for _, m := range p.targetMessages() {
+		refs = append(refs, m.Ref)
 	}
-	return nil
+	return refs
 }
 
 // selectedBody returns the selected message's body as displayed. The body may be truncated.

@@ -54,7 +54,11 @@ func (d *schedulesDialog) loadSchedules() tea.Cmd {
 		d.loading = false
 		d.page = result
 		d.err = err
-		d.cursor.At = max(0, min(d.cursor.At, len(result.Schedules)-1))
+		var ids []string
+		for i := range result.Schedules {
+			ids = append(ids, result.Schedules[i].ID)
+		}
+		d.cursor.SetRows(ids)
 		return nil
 	}
 	return startRequest(d.owner, fetch, apply)

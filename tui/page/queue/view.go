@@ -192,6 +192,9 @@ func (v view) messageListTitle() string {
 	if v.search != "" {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
+	if len(v.marked) > 0 {
+		title += v.t.Paint(style.Accent, fmt.Sprintf("  %d marked", len(v.marked)))
+	}
 	if v.waiting {
 		return title + v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
 	}
@@ -267,7 +270,7 @@ func (p *Page) sequenceText(m *adminapi.Message) string {
 // sequenceAndTimeCells returns the first two cells of a message. A marked message has a check mark.
 func (v view) sequenceAndTimeCells(m *adminapi.Message) []string {
 	sequence := v.sequenceText(m)
-	if v.marked[m.Ref] {
+	if v.marked[messageKey(m)] {
 		sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
 	}
 	sent := m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000")

@@ -49,8 +49,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	const firstRowY = 2 // the nodes start below the border and the column titles
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
-		s := p.ctx.Live
-		p.cursor.FollowLeader(slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }))
+		p.cursor.FollowLeader(page.NodeIDs(p.ctx.Snap), p.ctx.Snap.Leader)
 	case page.OpenMsg:
 		if msg.Item != "" {
 			p.cursor.At = slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == msg.Item })

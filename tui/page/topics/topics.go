@@ -170,22 +170,18 @@ func (m *model) smoothRates() {
 // updateRows applies the filter and keeps the cursor on the same topic. After a link was opened, the
 // cursor is on the linked topic, or on no row if that topic is missing.
 func (m *model) updateRows() {
-	name := m.selectedTopic().Name
 	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool {
 		return !filter.Match(escape.Name(t.Name))
 	})
-	if m.linked {
-		name = escape.ParseName(m.wanted)
+	var names []string
+	for _, t := range m.rows {
+		names = append(names, t.Name)
 	}
-	i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name })
-	switch {
-	case i >= 0:
-		m.cursor.At = i
-	case m.linked:
-		m.cursor.At = page.NoRow
-	default:
-		m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
+	m.cursor.SetRows(names)
+	m.cursor.At = max(0, m.cursor.At)
+	if m.linked {
+		m.cursor.At = slices.Index(names, escape.ParseName(m.wanted)) // -1 is page.NoRow
 	}
 }
 

@@ -1,0 +1,133 @@
+package queue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+)
+
+// changingQueue has a message and a schedule for each number. Their references and bodies have the form "item7".
+type changingQueue struct {
+	pagetest.Queues
+	numbers []int
+}
+
+func (q *changingQueue) Browse(_ context.Context, _ string, b adminapi.Browse) (adminapi.Page, error) {
+	p := adminapi.Page{Next: "second"}
+	numbers := q.numbers[:len(q.numbers)/2]
+	if b.After != "" {
+		numbers = q.numbers[len(numbers):]
+	}
+	for _, n := range numbers {
+		name := fmt.Sprint("item", n)
+		if strings.Contains(name, b.Text) {
+			p.Messages = append(p.Messages, adminapi.Message{Ref: name, Sequence: uint64(n), Text: name})
+		}
+	}
+	return p, q.Err
+}
+
+func (q *changingQueue) Schedules(context.Context, adminapi.ListSchedules) (p adminapi.SchedulePage, _ error) {
+	for _, n := range q.numbers {
+		p.Schedules = append(p.Schedules, adminapi.Schedule{ID: fmt.Sprint("item", n)})
+	}
+	return p, nil
+}
+
+// findItems returns the item of each line that contains the marker.
+func findItems(view, marker string) (items []string) {
+	for _, match := range regexp.MustCompile(marker+`.*?(item\d+)`).FindAllStringSubmatch(view, -1) {
+		items = append(items, match[1])
+	}
+	return items
+}
+
+func TestActionsAffectTheMessagesOnTheScreen(t *testing.T) {
+	r := rand.New(rand.NewPCG(batontest.Seed(t), 0))
+	d := pagetest.New(t, Screen, "healthy", 80, 30)
+	q := &changingQueue{}
+	d.Context.Queues = q
+	changeQueue := func() {
+		q.numbers = r.Perm(12)[:8]
+		q.Err = nil
+		if r.IntN(6) == 0 {
+			q.Err = errors.New("no leader")
+		}
+		d.Context.Live.At = d.Context.Live.At.Add(time.Minute)
+		d.Context.Live.QueueByName("orders").Enqueued++
+		d.Send(page.SnapshotMsg{})
+	}
+	steps := [][]tea.Msg{{" "}, {" "}, {" "}, {page.Up}, {page.Down}, {"n"}, {"b"}, {"/", "ctrl+u", "1", "enter"}, {"/", "ctrl+u", "enter"}}
+	d.Send(page.OpenMsg{Item: "orders"})
+	for range 200 {
+		for range r.IntN(6) {
+			d.Send(steps[r.IntN(len(steps))]...)
+		}
+		if r.IntN(2) == 0 {
+			changeQueue()
+		}
+		view := d.View()
+		want := findItems(view, "✓")
+		if want == nil {
+			want = findItems(view, "▸")
+		}
+		keys := [][2]string{{"D", "y"}, {"M", "enter"}}[r.IntN(2)]
+		d.Send(keys[0])
+		if want == nil {
+			require.Nil(t, d.Context.Dialogs.Top(), view)
+			continue
+		}
+		changeQueue()
+		question := d.View()
+		q.Calls = nil
+		d.Send(keys[1])
+		require.Contains(t, q.Calls[0], fmt.Sprint(want), view)
+		require.Equal(t, want, findItems(question, "Sequence"), question)
+	}
+}
+
+func TestLateResultOfAnEarlierSearchIsIgnored(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = &changingQueue{numbers: []int{1, 2, 3, 4}}
+	p := Screen.New(d.Context).(*Page)
+	earlier := p.openQueue("orders", "")
+	p.search = "item2"
+	p.Update(p.loadPage([]string{""})())
+	p.Update(earlier())
+	require.NotContains(t, p.View(), "item1")
+}
+
+func TestCursorStaysOnItsSchedule(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	q := &changingQueue{numbers: []int{1, 2, 3}}
+	d.Context.Queues = q
+	d.Send("T")
+	slices.Reverse(q.numbers)
+	require.Equal(t, []string{"item1"}, findItems(d.Send("r").View(), "▸"))
+	d.Send("d", "y")
+	require.Contains(t, q.Calls[0], "item1")
+}
+
+func TestQuestionsNameALongQueueInFull(t *testing.T) {
+	name := strings.Repeat("long.", 20) + "eu" + strings.Repeat(".name", 20)
+	for _, key := range []string{"D", "M", "P", "p"} {
+		d := pagetest.New(t, Screen, "healthy", 80, 24)
+		d.Context.Queues = &pagetest.Queues{}
+		view := d.Send(page.OpenMsg{Item: name}, key).View()
+		require.Contains(t, regexp.MustCompile(`[^a-z.]`).ReplaceAllString(view, ""), name, view)
+	}
+}
