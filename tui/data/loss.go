@@ -15,6 +15,10 @@ type lossCounter struct {
 	since                 time.Time // since when the queues are empty and the counters are unchanged; zero otherwise
 	received, outstanding uint64
 	lost                  uint64
+
+	weakSync   bool   // the cluster has used a sync mode that can lose confirmed messages
+	epoch      uint64 // epoch of the previous snapshot
+	unverified bool
 }
 
 // update observes a derived snapshot, and returns the number of lost messages. A message that arrives later
@@ -36,6 +40,21 @@ func (c *lossCounter) update(s *Snapshot) uint64 {
 	return c.lost
 }
 
+// updateUnverified observes a derived snapshot, and returns the value of [Ledger.Unverified]. In a cluster that has
+// used a weak sync mode, it is true from the failure of a leader until every confirmed message has arrived.
+func (c *lossCounter) updateUnverified(s *Snapshot) bool {
+	c.weakSync = c.weakSync || !s.SyncMode().Durable()
+	hasStaleLeader := slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.StaleLeader })
+	switch {
+	case s.Ledger.Outstanding == 0:
+		c.unverified = false
+	case s.Epoch != c.epoch || s.PromotedLeader() == nil || hasStaleLeader:
+		c.unverified = c.weakSync
+	}
+	c.epoch = s.Epoch
+	return c.unverified
+}
+
 // hasEmptyQueues reports whether the leader has applied every confirmed write, and reports no message in any queue.
 func (s *Snapshot) hasEmptyQueues() bool {
 	leader := s.PromotedLeader()
@@ -54,6 +73,11 @@ func (s *Snapshot) Lost() uint64 {
 	return max(s.Ledger.Lost, l.Steps[l.Step].Results.Lost())
 }
 
-// LossUnknown reports whether s is part of the replay of a failover. Ledger.Lost then omits the messages that the
-// failover has lost, because a loss is found only later.
-func (s *Snapshot) LossUnknown() bool { return s.Playback != nil && s.Playback.Failover }
+// LossUnknown reports whether screens must not state [Snapshot.Lost]. A loss is found only after the
+// failover, so it is also unknown in the replay of one.
+func (s *Snapshot) LossUnknown() bool {
+	return s.ReplaysFailover() || (s.Ledger.Unverified && s.Lost() == 0)
+}
+
+// ReplaysFailover reports whether s is part of the replay of a failover.
+func (s *Snapshot) ReplaysFailover() bool { return s.Playback != nil && s.Playback.Failover }

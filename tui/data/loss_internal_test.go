@@ -42,3 +42,24 @@ func TestMissingMessagesAreLostWhenTheQueuesStayEmpty(t *testing.T) {
 	s.Ledger.Outstanding = 0
 	require.Zero(t, lostAfter(1))
 }
+
+func TestLossIsUnknownAfterAFailoverWithAWeakSyncMode(t *testing.T) {
+	for mode, isWeak := range map[string]bool{"local_disk": true, "quorum_mem": true, "quorum_disk": false} {
+		s := &Snapshot{Leader: "n1", Nodes: []Node{{ID: "n1", Fresh: Fresh, State: StateLeader}}}
+		s.Nodes[0].Status.Sync = mode
+		var c lossCounter
+		isUnknown := func(epoch, outstanding uint64) bool {
+			s.Epoch = epoch
+			s.Ledger.Outstanding = outstanding
+			s.Ledger.Unverified = c.updateUnverified(s)
+			return s.LossUnknown()
+		}
+		require.False(t, isUnknown(1, 0), mode)
+		require.False(t, isUnknown(1, 90), "%s: a backlog is no loss", mode)
+		require.Equal(t, isWeak, isUnknown(2, 90), mode)
+		require.Equal(t, isWeak, isUnknown(2, 13), mode)
+		require.False(t, isUnknown(2, 0), "%s: all messages have arrived", mode)
+		s.Ledger.Lost = 13
+		require.False(t, isUnknown(3, 13), "%s: the loss is counted", mode)
+	}
+}

@@ -193,6 +193,8 @@ type Ledger struct {
 	Rate       float64
 	// Outstanding counts the confirmed messages that no consumer has received yet. It includes Lost.
 	Outstanding uint64 `json:",omitempty"`
+	// Unverified means that a failover may have lost outstanding messages, which Lost does not count yet.
+	Unverified bool `json:",omitempty"`
 	// PausedQueue names the queue whose backlog results from a planned pause of its consumers, or is empty.
 	PausedQueue string `json:",omitempty"`
 }

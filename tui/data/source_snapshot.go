@@ -54,6 +54,7 @@ func (s *Source) countLosses(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	snap.Ledger.Lost = max(snap.Ledger.Lost, s.mu.losses.update(snap))
+	snap.Ledger.Unverified = s.mu.losses.updateUnverified(snap)
 }
 
 // collectState copies the polled state into snap.

@@ -58,6 +58,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 // addMessages adds the load generator's counters to a report. Lost and duplicate messages are problems.
 func addMessages(r *runreport.Report, s *data.Snapshot) {
 	l := s.Ledger
+	l.Lost = s.Lost()
 	r.Messages = &runreport.Messages{
 		Sent:       l.Sent,
 		Confirmed:  l.Confirmed,

@@ -90,7 +90,7 @@ func (d *drawing) drawCounts(top, chart *row) {
 		rate = t.Paint(style.Strong, component.Short(leader.InRate)+"/s")
 	}
 	chart.figure = rate
-	if !s.Ledger.OK || s.LossUnknown() {
+	if !s.Ledger.OK || s.ReplaysFailover() {
 		return
 	}
 	confirmed := t.Paint(style.Dim, " confirmed")
@@ -98,7 +98,10 @@ func (d *drawing) drawCounts(top, chart *row) {
 		t.Paint(style.Strong, component.Grouped(s.Ledger.Confirmed))+confirmed,
 		t.Paint(style.Strong, component.Short(float64(s.Ledger.Confirmed)))+confirmed)
 	lost := t.Paint(style.Good, t.Glyphs.OK+" 0 LOST")
-	if s.Lost() > 0 {
+	switch {
+	case s.LossUnknown():
+		lost = t.Paint(style.Dim, "loss unknown")
+	case s.Lost() > 0:
 		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Lost())+" LOST ")
 	}
 	const rateWidth = 8

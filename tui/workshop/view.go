@@ -118,8 +118,11 @@ func (m *Model) seatCells(s Seat) []string {
 	_, role := page.HealthStyle(t, snap.Health)
 	failoverCount, lastOutage := summarizeFailovers(snap)
 	lost := "0"
-	if snap.Ledger.Lost > 0 {
-		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
+	switch {
+	case snap.LossUnknown():
+		lost = "?"
+	case snap.Lost() > 0:
+		lost = t.Paint(style.Bad, fmt.Sprint(snap.Lost()))
 	}
 	progress, answers, score := lessonCells(t, snap.Lesson)
 	return []string{

@@ -253,7 +253,7 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
 		if s.Snapshot != nil {
 			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n",
-				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
+				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Lost())
 		}
 		if s.Problem != "" {
 			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)

@@ -362,7 +362,7 @@ func (v view) lostText() string {
 	if v.snap.LossUnknown() {
 		return v.theme.Paint(style.Dim, "–")
 	}
-	if lost := v.snap.Ledger.Lost; lost > 0 {
+	if lost := v.snap.Lost(); lost > 0 {
 		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+component.Grouped(lost))
 	}
 	return v.theme.Paint(style.Good, v.theme.Glyphs.OK+" 0")
