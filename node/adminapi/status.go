@@ -341,6 +341,17 @@ type Follower struct {
 	CatchUp    *CatchUp `json:"catch_up,omitempty"` // nil unless the follower is catching up or lagging
 }
 
+// DisplayState returns f.State, but [StateLagging] instead of [StateCatchingUp] while the follower falls further
+// behind or has stalled.
+func (f *Follower) DisplayState() string {
+	c := f.CatchUp
+	fallsBehind := c != nil && c.ETASecs == 0 && (c.Stalled || c.Growth > c.Rate)
+	if f.State == StateCatchingUp && fallsBehind {
+		return StateLagging
+	}
+	return f.State
+}
+
 // FollowerByID returns the leader's view of a follower, or nil if the status does not list it.
 func (s *Status) FollowerByID(id string) *Follower {
 	for i := range s.Followers {

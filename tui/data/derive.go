@@ -271,7 +271,7 @@ func roleState(n *Node) State {
 		return leaderState(state)
 	case adminapi.RoleFollower:
 		if n.Follower != nil && n.Follower.State != "" {
-			state = n.Follower.State // prefer the state that the leader reports for this follower
+			state = n.Follower.DisplayState() // prefer the state that the leader reports for this follower
 		}
 		return cmp.Or(followerStates[state], StateProbing)
 	case adminapi.RoleLearner:

@@ -280,7 +280,7 @@ func (c *caption) addProgress(n *data.Node, catchUp *adminapi.CatchUp) {
 	figures = component.Fill(figures, figuresWidth)
 
 	long := n.ID + " copies the records that it missed from " + c.snap.Leader
-	text := " " + component.Fit(c.W-reservedWidth, long, n.ID+" catches up") + " "
+	text := " " + component.Fit(c.W-reservedWidth, long, n.ID+" is behind") + " "
 	barWidth := min(maxBarWidth, c.W-component.Width(text+figures))
 	bar := component.Bar(c.theme, style.Accent, share, max(0, barWidth))
 	c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))

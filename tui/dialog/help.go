@@ -112,7 +112,7 @@ func legendLines(t style.Theme) []string {
 	return []string{
 		t.Paint(style.Strong, "symbols"),
 		sign(g.Leader, "leader") + sign(g.Follower, "in sync"),
-		sign(g.CatchUp, "catching up") + sign(g.Elected, "elected"),
+		sign(g.CatchUp, "behind") + sign(g.Elected, "elected"),
 		sign(g.Down, "down") + sign(g.Paused, "paused"),
 		sign(g.Unknown, "unreachable") + " 204? stale value",
 	}

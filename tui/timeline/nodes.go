@@ -149,7 +149,7 @@ var activityNames = map[data.Activity][]string{
 	data.Serving:    {"leader"},
 	data.Following:  {"follower"},
 	data.Electing:   {"election"},
-	data.CatchingUp: {"catching up", "catch-up"},
+	data.CatchingUp: {"behind"}, // the lag may shrink or grow
 	data.Stalled:    {"stalled"},
 	data.Inquorate:  {"leads without a quorum", "no quorum"},
 	data.Replaced:   {"stale: claims to lead", "stale"},

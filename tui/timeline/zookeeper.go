@@ -93,9 +93,9 @@ var reasons = map[election.Rule]string{
 	election.RuleLongestLog:  "by longest log",
 	election.RuleSitOut:      "by newest log",
 	election.RuleTransfer:    "by transfer",
-	election.RuleReachable:   "a tie",
-	election.RuleWeight:      "a tie",
-	election.RuleJoinOrder:   "a tie",
+	election.RuleReachable:   "with equal logs",
+	election.RuleWeight:      "with equal logs",
+	election.RuleJoinOrder:   "with equal logs",
 }
 
 // drawSessions writes the number of ZooKeeper sessions beside the lane. A second row names the nodes without one.

@@ -483,6 +483,9 @@ func (m *member) setStatus(cluster cli.Cluster, leader cli.Node) {
 		m.Role = n.Status.Role
 		m.State = n.Status.State
 		m.Version = n.Status.Version
+		if f := leader.Status.FollowerByID(m.Node); f != nil && f.CatchUp != nil {
+			m.State = f.DisplayState()
+		}
 	}
 	if listed {
 		return
@@ -493,7 +496,7 @@ func (m *member) setStatus(cluster cli.Cluster, leader cli.Node) {
 		if f.Node == m.Node && f.Connected {
 			m.Reachable = true
 			m.Role = adminapi.RoleFollower
-			m.State = f.State
+			m.State = f.DisplayState()
 		}
 	}
 }

@@ -497,7 +497,7 @@ func (s clusterStatus) describeReplication(status *adminapi.Status) (state, lag 
 		}
 		lag = fmt.Sprintf("%d B", *follower.LagBytes)
 		if catchUp := follower.CatchUp; catchUp != nil {
-			state = follower.State
+			state = follower.DisplayState()
 			if catchUp.ETASecs > 0 {
 				etaRoundedUp := time.Duration(catchUp.ETASecs+1) * time.Second
 				lag += fmt.Sprintf(" (~%s left)", etaRoundedUp)

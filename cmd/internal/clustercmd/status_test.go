@@ -199,3 +199,17 @@ func TestStatusDoesNotCallASilentHostSlow(t *testing.T) {
 	clusterStatus{}.printNodeRow(&out, nodeStatus{Node: "n1", Unreachable: adminapi.NodeSlow})
 	require.Equal(t, "n1\t?\ttimed out\n", out.String())
 }
+
+func TestFollowerThatFallsFurtherBehindIsLagging(t *testing.T) {
+	for catchUp, want := range map[adminapi.CatchUp]string{
+		{}:                               "catching up",
+		{Rate: 2, Growth: 1, ETASecs: 9}: "catching up",
+		{Rate: 1, Growth: 2}:             "lagging",
+		{Stalled: true}:                  "lagging",
+	} {
+		link := adminapi.Follower{Node: "n2", State: adminapi.StateCatchingUp, LagBytes: new(uint64(9)), CatchUp: &catchUp}
+		s := clusterStatus{Leader: "n1", Nodes: []nodeStatus{{Node: "n1", Status: &adminapi.Status{Followers: []adminapi.Follower{link}}}}}
+		state, _ := s.describeReplication(&adminapi.Status{Node: "n2", State: adminapi.StateCatchingUp})
+		require.Equal(t, want, state, "%+v", catchUp)
+	}
+}

@@ -140,6 +140,13 @@ func TestIncidents(t *testing.T) {
 			c.loseSync(0, adminapi.Follower{})
 		}),
 			"WARN redundancy-lost n2 | down for 40s; one more failure loses quorum | baton member list"},
+		"follower restarts": {
+			once(func(c *cluster) {
+				c.loseSync(0, adminapi.Follower{})
+				c.n2.Role = adminapi.RoleStarting
+			}),
+			"WARN redundancy-lost n2 | starting; out of sync for 40s; one more failure loses quorum | baton node logs --tail 50 n2",
+		},
 		"follower lagging": {once(func(c *cluster) {
 			c.loseSync(0, adminapi.Follower{
 				Connected: true,

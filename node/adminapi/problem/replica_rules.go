@@ -17,6 +17,9 @@ import (
 // cause shorter lags.
 const lagGrace = 5 * time.Second
 
+// startingState describes a member that is starting. The age of its problem includes the time before the start.
+const startingState = "starting; out of sync"
+
 // checkReplicas reports each member that is not in sync with the leader. It collects the nodes whose
 // only problem is a failed status request in f.unobserved.
 func (f *finder) checkReplicas() {
@@ -163,7 +166,7 @@ func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link admi
 		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.UnhealthyReason)
 	case knownConnected && link.Connected && link.State != adminapi.StateInSync:
 		f.addLag(p, age, link)
-		return "is " + link.State
+		return "is " + link.DisplayState()
 	case knownConnected: // ZooKeeper does not list the node
 		p.Kind = ZooKeeperLost
 		p.Remedy = "Check the connection from " + id + " to ZooKeeper."
@@ -202,6 +205,9 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 	state := "disconnected from the leader"
 	if n != nil && !n.Unreachable.IsRejection() {
 		state = stateOf(*n)
+	}
+	if n != nil && n.Unreachable == adminapi.NodeStarting {
+		state = startingState
 	}
 	if f.leader == nil {
 		age = max(age, f.age(NoLeader, wholeCluster))
@@ -243,7 +249,7 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 	switch {
 	case s.Role == adminapi.RoleStarting:
 		p.Remedy = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
-		f.add(p, age, "starting", detail)
+		f.add(p, age, startingState, detail)
 	case cannotLookUpLeader(s):
 		p.Remedy = "Reconnect " + id + " to ZooKeeper, where it looks up the leader's address."
 		f.add(p, age, "not replicating", detail)
@@ -268,7 +274,7 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower) string {
 	switch {
 	case n == nil && link.Connected:
-		return "is " + link.State
+		return "is " + link.DisplayState()
 	case n == nil:
 		return "is disconnected from the leader"
 	}
@@ -290,10 +296,12 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 	case s.Leader != leader.Node || s.Epoch != leader.Epoch:
 		return fmt.Sprintf("follows %s in epoch %d instead of %s in epoch %d",
 			cmp.Or(s.Leader, "no leader"), s.Epoch, leader.Node, leader.Epoch)
+	case s.State == adminapi.StateCatchingUp && link.CatchUp != nil: // only the leader knows whether the lag shrinks
+		return "is " + link.DisplayState()
 	case s.State != adminapi.StateInSync:
 		return "is " + s.State
 	case link.Node != "" && link.State != adminapi.StateInSync:
-		return fmt.Sprintf("is %s according to leader %s", link.State, leader.Node)
+		return fmt.Sprintf("is %s according to leader %s", link.DisplayState(), leader.Node)
 	}
 	return ""
 }

@@ -294,7 +294,7 @@ func (v view) followerLines(leader *data.Node) (lines []string) {
 			mark = v.t.Paint(style.Bad, v.t.Glyphs.Down)
 			note = "not connected"
 		case !f.Voter:
-			note = "catching up, no vote yet"
+			note = "learner, no vote yet"
 		case f.Flushed == 0:
 			note = "no acknowledgement yet"
 		case f.State == adminapi.StateInSync:
