@@ -20,6 +20,7 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
+	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
 )
 
@@ -48,6 +49,30 @@ func TestAllLessonsPassInOneDemo(t *testing.T) {
 	s := &student{t: t, rng: rng, course: course, name: "transfer"}
 	require.True(t, s.takeLesson(false))
 	require.NotSame(t, demo, course.Cluster())
+}
+
+func TestNewLessonRemovesOnlyTheDemosDeadLetters(t *testing.T) {
+	batontest.Long(t, "waits for the redeliveries of a poison message")
+	t.Parallel()
+	course, demo := openOldDemo(t)
+	require.NoError(t, course.Start(within(t), "dead-letter"))
+	leader, err := demo.LeaderAPI()
+	require.NoError(t, err)
+	count := func(queue, text string) int {
+		page, err := leader.Browse(within(t), queue, adminapi.Browse{Text: text})
+		require.NoError(t, err)
+		return len(page.Messages)
+	}
+	_, err = leader.Publish(within(t), "DLQ", adminapi.Publish{Text: "from a user"})
+	require.NoError(t, err)
+	require.NoError(t, demo.Do(within(t), "poison", ""))
+	await(t, "the poison message is a dead letter", func() bool { return count("DLQ", load.PoisonBody) == 1 })
+	require.NoError(t, demo.Do(within(t), "poison", ""))
+
+	require.NoError(t, course.Start(within(t), "transfer"))
+	require.Same(t, demo, course.Cluster())
+	require.Zero(t, count("orders", load.PoisonBody)+count("DLQ", load.PoisonBody))
+	require.Equal(t, 1, count("DLQ", "from a user"))
 }
 
 // openOldDemo returns the lessons of a demo whose retention has begun to delete log segments, and in which a

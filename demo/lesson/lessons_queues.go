@@ -8,8 +8,8 @@ import (
 	"baton/node/adminapi"
 )
 
-// deadLetters is the name of the default dead-letter queue.
-const deadLetters = "DLQ"
+// DeadLetterQueue is the name of the default dead-letter queue.
+const DeadLetterQueue = "DLQ"
 
 // OrdersQueue is the name of a queue that the load of every lesson must use.
 const OrdersQueue = "orders"
@@ -38,7 +38,7 @@ func deadLetterLesson() Lesson {
 func poisonStep() Step {
 	return Step{
 		Title: "Send a poison message",
-		Queue: deadLetters,
+		Queue: DeadLetterQueue,
 		Story: "A producer sends a poison message, which the consumer rejects on every delivery. " +
 			"The consumer processes all other messages normally.",
 		Question: "What happens to the poison message?",
@@ -76,7 +76,7 @@ func poisonStep() Step {
 			return fmt.Sprintf("The message was delivered %d times in %.0f s. "+
 				"It then moved to the queue %s. "+
 				"After you fix the consumer, run \"baton queue retry %s %s\" to return the message to its original queue.",
-				s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters, s.Now.CLIFlags)
+				s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), DeadLetterQueue, DeadLetterQueue, s.Now.CLIFlags)
 		},
 	}
 }
@@ -128,7 +128,7 @@ func rejoinStep() Step {
 
 // hasNewDeadLetter reports whether the dead-letter queue has grown since the action.
 func hasNewDeadLetter(s *Observation) bool {
-	return s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
+	return s.Now.Queue(DeadLetterQueue).Depth > s.AtAction.Queue(DeadLetterQueue).Depth
 }
 
 // totalDepth returns the number of messages in the queues of the load.

@@ -11,6 +11,9 @@ import (
 // delivery.
 const PoisonHeader = "demo-poison"
 
+// PoisonBody is the body of a poison message.
+const PoisonBody = "no consumer can process this"
+
 // SetConsumerDelay sets the processing time of the consumers per message; 0 removes the delay.
 func (l *Load) SetConsumerDelay(d time.Duration) { l.consumerDelay.Store(int64(d)) }
 
@@ -43,7 +46,7 @@ func (l *Load) SendPoison(ctx context.Context) error {
 		return err
 	}
 	headers := map[string]string{PoisonHeader: "yes", runHeader: l.name}
-	_, err := c.Send(ctx, "/queue/"+l.cfg.Queues[0], "text/plain", []byte("no consumer can process this"), headers)
+	_, err := c.Send(ctx, "/queue/"+l.cfg.Queues[0], "text/plain", []byte(PoisonBody), headers)
 	return err
 }
 

@@ -8,9 +8,11 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/fault"
+	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 )
 
 // resetTimeout limits the wait for a healthy cluster after its faults are undone.
@@ -54,7 +56,7 @@ func undoFaults(ctx context.Context, c *cluster.Cluster) error {
 }
 
 // resetQueues resumes the queues that the lessons use, and empties the bounded queue, which has no consumer.
-// It leaves all other queues alone, because they can belong to a user's own clients.
+// It removes the poison messages. It leaves all other messages alone, because they can belong to a user's own clients.
 func resetQueues(ctx context.Context, c *cluster.Cluster) error {
 	leader, err := c.LeaderAPI()
 	if err != nil {
@@ -72,5 +74,43 @@ func resetQueues(ctx context.Context, c *cluster.Cluster) error {
 			errs = append(errs, err)
 		}
 	}
-	return errors.Join(errs...)
+	for _, q := range queues {
+		if slices.Contains(c.Load().Queues(), q.Name) {
+			errs = append(errs, removePoison(ctx, leader, q.Name))
+		}
+	}
+	// The dead-letter queue comes last, because a poison message can move there in the meantime.
+	return errors.Join(append(errs, removePoison(ctx, leader, lesson.DeadLetterQueue))...)
+}
+
+// removePoison deletes the load generator's poison messages from a queue, which need not exist. It waits for those
+// that a consumer holds.
+func removePoison(ctx context.Context, leader *adminapi.Client, queue string) error {
+	request := adminapi.Browse{Text: load.PoisonBody}
+	for {
+		page, err := leader.Browse(ctx, queue, request)
+		if adminapi.CodeOf(err) == adminapi.CodeNoQueue {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var refs []string
+		for _, m := range page.Messages {
+			if m.Header(load.PoisonHeader) != "" {
+				refs = append(refs, m.Ref)
+			}
+		}
+		switch {
+		case len(refs) > 0:
+			if _, err := leader.Remove(ctx, queue, refs, nil); err != nil {
+				return err
+			}
+			sleep.For(ctx, lesson.PollInterval) // if ctx ends, the next request fails
+		case page.Next == "":
+			return nil
+		default:
+			request.After = page.Next
+		}
+	}
 }
