@@ -116,8 +116,22 @@ func (f *Findings) explainsExpiry(queue string) bool {
 
 // reportedLosses returns the losses that are problems. Expired dead letters count only if they are many
 // and their queue has no consumers. Call observeExpiry first, which judges the other queues.
-func (t *WorkloadTracker) reportedLosses(losses []Loss) (list []Loss) {
-	for _, l := range losses {
+// Dead letters no longer count after an operator has retried or deleted all of them.
+func (t *WorkloadTracker) reportedLosses(w Workload) (list []Loss) {
+	emptied := map[string]bool{} // by dead-letter queue
+	for _, l := range w.Losses {
+		emptied[l.Target] = false
+	}
+	for i := range w.Queues {
+		q := &w.Queues[i]
+		if _, isTarget := emptied[q.Name]; isTarget {
+			emptied[q.Name] = q.Depth == 0 && q.Consumers == 0
+		}
+	}
+	for _, l := range w.Losses {
+		if emptied[l.Target] {
+			continue
+		}
 		if l.Kind == MessagesExpiring {
 			c := t.conditions[conditionKey{MessagesExpiring, l.Name}]
 			hasConsumers := c != nil && !c.expiry.last.IsZero() // observeExpiry clears last if there are none

@@ -146,7 +146,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	// Collect the symptoms that do not depend on other symptoms.
 	findings := Findings{affected: map[objectKey]Kind{}}
 	expiring := t.observeExpiry(w.Queues)
-	losses := t.reportedLosses(w.Losses)
+	losses := t.reportedLosses(w)
 	symptoms := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients)
 	for _, l := range losses {
 		findings.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
