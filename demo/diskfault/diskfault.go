@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"baton/repl/tick"
+	"baton/store"
 	"baton/store/vfs"
 )
 
@@ -154,7 +156,8 @@ func (d *FS) delaySync() {
 
 // simulateFullDisk simulates a full disk. A write fails unless the node has freed enough space by
 // removing files. Unlike on a real disk, overwrites also fail, so the fault takes effect
-// immediately.
+// immediately. A log segment never gets the freed space, because one removed file could otherwise
+// hide the fault for minutes under a light load.
 func (d *FS) simulateFullDisk(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpRemove:
@@ -162,6 +165,10 @@ func (d *FS) simulateFullDisk(op vfs.Op) error {
 			d.freed.Add(info.Size)
 		}
 	case vfs.OpCreate, vfs.OpWrite:
+		isSegment := filepath.Base(filepath.Dir(op.Name)) == store.CurrentLog && filepath.Ext(op.Name) == ".log"
+		if isSegment {
+			return vfs.ErrFull
+		}
 		remaining := d.freed.Add(-op.Length)
 		if remaining <= 0 {
 			d.freed.Add(op.Length) // the failed operation uses no space

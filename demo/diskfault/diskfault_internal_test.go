@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/store/vfs"
 )
 
 func TestControlFileIsReadAfterASignalAndPeriodically(t *testing.T) {
@@ -29,4 +30,20 @@ func TestControlFileIsReadAfterASignalAndPeriodically(t *testing.T) {
 		synctest.Wait()
 		require.False(t, d.full.Load())
 	})
+}
+
+func TestLogStaysFullAfterAFileIsRemoved(t *testing.T) {
+	dir := t.TempDir()
+	old := filepath.Join(dir, "old")
+	require.NoError(t, os.WriteFile(old, make([]byte, 1000), 0o600))
+	d := &FS{}
+	d.full.Store(true)
+	write := func(name string) error {
+		return d.injectFaults(vfs.Op{Kind: vfs.OpWrite, Name: filepath.Join(dir, name), Length: 10})
+	}
+	require.ErrorIs(t, write("META"), vfs.ErrFull)
+	require.NoError(t, d.injectFaults(vfs.Op{Kind: vfs.OpRemove, Name: old}))
+	require.NoError(t, write("META"))
+	require.NoError(t, write("index/000001.log"))
+	require.ErrorIs(t, write("log/0000000000000000.log"), vfs.ErrFull)
 }
