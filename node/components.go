@@ -223,6 +223,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 			LogLinesDropped: cfg.LogLinesDropped,
 			ZKEnsemble:      n.zkServers.Servers,
 			Faults:          n.faults.Recent,
+			Service:         n.service.Summary,
 		},
 	})
 }
@@ -231,7 +232,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 	cfg := &n.cfg
 	beforeKill := func() {
-		n.announceExit()
+		n.announceExit(adminapi.EndKill)
 		n.recordRequestedKill()
 		n.audit.Close()
 	}
@@ -277,6 +278,7 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 		Logger:         cfg.Logger,
 		Advertised:     n.published[listener.Admin],
 		ForgetFaults:   n.faults.Forget,
+		ServicePeriods: n.ServicePeriods,
 		MaxConnections: n.fdLimit.AdminConnections(cfg.Limits.Server.MaxConnections),
 	})
 }

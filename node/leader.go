@@ -24,6 +24,7 @@ import (
 	"baton/repl/election"
 	"baton/repl/stall"
 	"baton/repl/tracker"
+	"baton/repl/wire"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -138,6 +139,7 @@ func (l *leadership) replConfig(membership election.Membership, source repl.Snap
 		QuorumTimeout:     n.cfg.QuorumTimeout,
 		TransferTimeout:   n.cfg.ElectionTimeout,
 		Listener:          l.leaderListener(),
+		Service:           func() wire.Service { return n.service.Describe(uint64(l.epoch)) },
 		Logger:            n.cfg.Logger,
 	}
 }
@@ -191,6 +193,7 @@ func (r *role) StopLeading(why string) {
 
 // stop ends the leadership and waits for its goroutines. It then closes the client server and the broker.
 func (l *leadership) stop() {
+	l.n.service.StopServing(uint64(l.epoch))
 	l.cancel()
 	l.closeConnections()          // close the sockets first, so that clients do not receive an ERROR frame
 	l.leader.Stop(errSteppedDown) // fails pending proposals
@@ -369,6 +372,8 @@ func (l *leadership) serverConfig(b *broker.Broker, name string) connector.Confi
 // reportServing announces in the events, the log and the status that the leader accepts clients.
 func (l *leadership) reportServing() {
 	n, epoch := l.n, uint64(l.epoch)
+	n.service.StartServing(epoch)
+	l.leader.SendHeartbeats()
 	n.logQuorumRestored(epoch)
 	address := n.cfg.Listen[listener.STOMP]
 	text := fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, address, l.epoch)

@@ -60,8 +60,9 @@ func (l *leadership) Observe(st repl.LeaderStatus) stall.Observation {
 	return obs
 }
 
-// Publish passes the report of the stall detector to the heartbeats, the status and the role loop.
-func (l *leadership) Publish(report stall.Report) {
+// Publish passes the report of the stall detector to the heartbeats, the status, the service log and the role loop.
+func (l *leadership) Publish(st repl.LeaderStatus, report stall.Report) {
+	l.recordService(st, report)
 	previous := l.report.Swap(&report)
 	if report.Reason == previous.Reason && report.Stable == previous.Stable {
 		return

@@ -66,7 +66,9 @@ func (n *Node) transferLeadership(ctx context.Context, to string, requested bool
 	}
 	text := "transferring leadership to " + chosen
 	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), text, "to", chosen).Info("transferring leadership")
+	l.announceEnd(adminapi.EndTransfer)
 	if err := l.writeTransfer(ctx, chosen); err != nil {
+		l.announceEnd("")
 		l.leader.Resume()
 		return fmt.Errorf("cannot transfer leadership to %s: %w", chosen, err)
 	}

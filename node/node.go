@@ -31,6 +31,7 @@ import (
 	"baton/node/internal/progressrecord"
 	"baton/node/internal/retention"
 	"baton/node/internal/scrubber"
+	"baton/node/internal/servicelog"
 	"baton/node/internal/snapshots"
 	"baton/node/internal/watchdog"
 	"baton/node/internal/zkmonitor"
@@ -75,6 +76,7 @@ type Node struct {
 	halt      *halt.Tracker
 	logs      *inspection.Inspector
 	faults    *faultlog.Log
+	service   *servicelog.Log
 
 	server   *repl.Server
 	admin    *admin.Server
@@ -209,6 +211,7 @@ func (n *Node) openComponents() (err error) {
 		ClusterID: n.clusterID,
 		Logger:    cfg.Logger,
 	})
+	n.service = n.newServiceLog(cfg.FS)
 	n.createMonitors()
 
 	n.server, err = n.newReplServer(replLn)
@@ -316,6 +319,8 @@ func (n *Node) Run(ctx context.Context) error {
 	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	stopServiceLog := n.startServiceLog()
+	defer stopServiceLog()
 	loops := n.startLoops(ctx)
 
 	var err error
@@ -327,7 +332,7 @@ func (n *Node) Run(ctx context.Context) error {
 	requested := err == nil
 	if requested {
 		n.events.Add(adminapi.KindStopping, events.NoEpoch, "node stopping", "reason", n.stop.cause()).Info("node stopping")
-		n.announceExit()
+		n.announceExit(adminapi.EndCause(n.stop.cause()))
 		n.transferBeforeStop()
 	}
 
@@ -384,6 +389,9 @@ func (n *Node) startLoops(ctx context.Context) *sync.WaitGroup {
 
 // Status returns the response of GET /v1/status.
 func (n *Node) Status() adminapi.Status { return n.status.Status() }
+
+// ServicePeriods returns the response of GET /v1/service-periods.
+func (n *Node) ServicePeriods() []adminapi.ServicePeriod { return n.service.Periods() }
 
 // Queues returns the response of GET /v1/queues.
 func (n *Node) Queues() []adminapi.Queue { return n.status.Queues() }

@@ -70,6 +70,9 @@ func (r *role) StopFollowing() {
 		return // Follow failed, and the node is stopping
 	}
 	r.follower.Stop()
+	if r.ctx.Err() == nil { // a node that stops does not see the end of the period
+		r.n.service.LinkLost(adminapi.EndReplaced)
+	}
 	r.n.applier.LimitCommit(r.n.store.Log().Positions().Append)
 	r.follower = nil
 	r.followGen++
@@ -122,6 +125,7 @@ func (r *role) followerListener(step election.Step) repl.FollowerListener {
 			text := fmt.Sprintf("lost the connection to leader %s: %v", step.Leader, textfmt.PlainError(err))
 			n.events.Add(adminapi.KindLinkLost, epoch, text, "leader", step.Leader).Warn("disconnected from leader", "error", err)
 			n.recordLostLink(epoch)
+			n.service.LinkLost(adminapi.EndDisconnected)
 			post(func(r *role) { r.LinkIsLost() })
 		},
 		LeaderDead: func(reason string) {
@@ -129,6 +133,7 @@ func (r *role) followerListener(step election.Step) repl.FollowerListener {
 			go n.verifyZooKeeper()
 		},
 		LeaderReport: n.mail.wake,
+		Service:      func(sent time.Time, s wire.Service) { n.service.Follow(epoch, step.Leader, sent, s) },
 		Commit:       n.applier.Commit,
 		Truncated: func(from, to record.Position, tail record.Epoch) {
 			text := fmt.Sprintf("truncated uncommitted records of epoch %d from the log (positions %d to %d)", tail, from, to)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 )
@@ -24,11 +25,12 @@ const announceTimeout = 250 * time.Millisecond
 
 // announceExit tells all nodes that this leader is about to exit on request. It waits until ZooKeeper
 // has stored the announcement. It has no effect on a node that does not lead.
-func (n *Node) announceExit() {
+func (n *Node) announceExit(cause adminapi.EndCause) {
 	l, _ := n.state.currentLeadership()
 	if l == nil {
 		return
 	}
+	l.announceEnd(cause)
 	epoch := uint64(l.epoch)
 	n.markRequested(epoch)
 	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)

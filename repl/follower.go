@@ -28,6 +28,8 @@ type FollowerListener struct {
 	LeaderDead func(reason string)
 	// LeaderReport is called when a heartbeat changes FollowerLink.CannotServe.
 	LeaderReport func()
+	// Service is called for each heartbeat, with the time at which the leader sent it by this node's clock.
+	Service func(sent time.Time, s wire.Service)
 	// Commit is called when the leader's commit position advances. The position may be beyond the
 	// end of this node's log.
 	Commit    func(leaderCommit record.Position)
@@ -258,8 +260,7 @@ func (f *Follower) recordContact(leaderEnd, localEnd record.Position) {
 	}
 }
 
-// recordHeartbeat records a heartbeat that the leader sent at the given time, and notifies the listener
-// if the leader's report has changed.
+// recordHeartbeat records a heartbeat that the leader sent at the given time, and notifies the listener.
 func (f *Follower) recordHeartbeat(sent time.Time, h wire.Heartbeat) {
 	f.mu.Lock()
 	reportChanged := h.CannotServe != f.mu.status.CannotServe
@@ -267,6 +268,9 @@ func (f *Follower) recordHeartbeat(sent time.Time, h wire.Heartbeat) {
 	f.mu.status.Followers = h.Followers
 	f.mu.status.CannotServe = h.CannotServe
 	f.mu.Unlock()
+	if f.cfg.Listener.Service != nil {
+		f.cfg.Listener.Service(sent, h.Service)
+	}
 	if reportChanged && f.cfg.Listener.LeaderReport != nil {
 		f.cfg.Listener.LeaderReport()
 	}

@@ -78,6 +78,8 @@ type LeaderConfig struct {
 	Listener         LeaderListener
 	Logger           *slog.Logger
 	Now              func() time.Time // clock for timeouts and latencies; default time.Now
+	// Service, if not nil, returns the field of that name for each heartbeat. It must not block.
+	Service func() wire.Service
 }
 
 func (c LeaderConfig) withDefaults() LeaderConfig {
@@ -93,6 +95,9 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	}
 	if c.OutstandingBytes <= 0 {
 		c.OutstandingBytes = 64 << 20
+	}
+	if c.Service == nil {
+		c.Service = func() wire.Service { return wire.Service{} }
 	}
 	if c.Now == nil {
 		c.Now = time.Now
@@ -238,6 +243,17 @@ func (l *Leader) SetCannotServe(reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.cannotServe = reason
+}
+
+// SendHeartbeats makes each session send a heartbeat now. It does not wait.
+func (l *Leader) SendHeartbeats() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.mu.peers {
+		if p.session != nil {
+			trySignal(p.session.heartbeatDue)
+		}
+	}
 }
 
 // Stop ends leadership, fails pending proposals with err (ErrStopped if nil), closes all sessions,

@@ -18,6 +18,7 @@ type peer struct {
 	remote   string
 	applied  record.Position
 	rtt      time.Duration // latest round-trip time from an append to its ack
+	answered time.Time     // see FollowerStatus.Answered
 	state    tracker.State // state at the last call of updatePeer
 
 	// base is the position from which the newest session replicates, or that its snapshot has reached.

@@ -46,6 +46,8 @@ func (s *session) runSend() error {
 		case <-heartbeat.C:
 			heartbeat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
 			err = s.onHeartbeatTick()
+		case <-s.heartbeatDue:
+			err = s.sendHeartbeat()
 		case <-delayed.timer.C:
 			err = s.sendDelayedCommit(delayed.position)
 		}
@@ -151,6 +153,7 @@ func (s *session) sendHeartbeat() error {
 		Time:        int64(l.cfg.Now().Sub(l.started)),
 		Followers:   l.connectedFollowers(),
 		CannotServe: cannotServe,
+		Service:     l.cfg.Service(),
 	})
 	if err != nil {
 		return fmt.Errorf("send heartbeat: %w", err)

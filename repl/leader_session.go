@@ -51,6 +51,8 @@ type session struct {
 	stop chan struct{} // closed when the reader has stopped
 	done chan struct{} // closed when serveFollower has returned
 
+	heartbeatDue chan struct{} // signals a call of Leader.SendHeartbeats
+
 	blocked        bool        // the sender is waiting for an ack; guarded by Leader.mu
 	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
@@ -124,12 +126,13 @@ func (l *Leader) serveLog(s *session, remote transport.Peer, answer wire.Positio
 // newSession returns an unregistered session for a connection.
 func (l *Leader) newSession(conn *transport.Conn) *session {
 	return &session{
-		l:      l,
-		conn:   conn,
-		kick:   make(chan struct{}, 1),
-		needed: make(chan struct{}, 1),
-		stop:   make(chan struct{}),
-		done:   make(chan struct{}),
+		l:            l,
+		conn:         conn,
+		kick:         make(chan struct{}, 1),
+		needed:       make(chan struct{}, 1),
+		heartbeatDue: make(chan struct{}, 1),
+		stop:         make(chan struct{}),
+		done:         make(chan struct{}),
 	}
 }
 
@@ -315,7 +318,8 @@ func (s *session) readFrames() error {
 		switch b := body.(type) {
 		case wire.Ack:
 			err = s.handleAck(b)
-		case wire.HeartbeatAck: // only resets the read timeout
+		case wire.HeartbeatAck:
+			s.recordAnswer()
 		case wire.Want:
 			err = s.handleWant(b)
 		default:
@@ -325,6 +329,13 @@ func (s *session) readFrames() error {
 			return err
 		}
 	}
+}
+
+// recordAnswer records that the follower has answered a heartbeat.
+func (s *session) recordAnswer() {
+	s.l.mu.Lock()
+	defer s.l.mu.Unlock()
+	s.peer.answered = s.l.cfg.Now()
 }
 
 // checkFrame returns an error if the frame has the wrong epoch or is a refusal. A higher epoch also fences
@@ -394,7 +405,11 @@ func (s *session) recordAck(ack wire.Ack, end record.Position, now time.Time) (b
 	if err != nil {
 		return false, err
 	}
+	arrived := s.peer.prog.Arrived()
 	s.peer.prog.AckedPartial(ack.Partial, s.l.Commit(), now)
+	if s.peer.prog.Arrived() > arrived { // the heartbeats wait behind a large frame
+		s.peer.answered = now
+	}
 	s.peer.applied = ack.Applied
 	if ack.Backlogged {
 		s.peer.backlogged = now

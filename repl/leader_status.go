@@ -45,6 +45,7 @@ type FollowerStatus struct {
 	LagBytes                  uint64
 	Lag                       time.Duration // time since the follower last had the leader's whole log, at most the age of the leadership
 	RTT                       time.Duration // latest round-trip time from an append to its ack
+	Answered                  time.Time     // when the follower last answered a heartbeat, or received a part of a large frame
 	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
 	Snapshot                  bool          // the catch-up is a snapshot transfer
 }
@@ -99,6 +100,7 @@ func (l *Leader) followerStatus(node string, p *peer, end record.Position, now t
 		Applied:     p.applied,
 		Next:        p.prog.Next(),
 		RTT:         p.rtt,
+		Answered:    p.answered,
 		Arrived:     p.prog.Arrived(),
 	}
 	f.LagBytes, f.LagKnown = p.lag(end)

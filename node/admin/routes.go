@@ -44,6 +44,9 @@ func (s *Server) routes() []route {
 		{"topics", "GET /v1/topics", auth.View, inOwnLane(s.handleTopics)},
 		{"record times", "GET /v1/record-times", auth.View, s.handleRecordTimes},
 		{"events", "GET /v1/events", auth.View, s.handleEvents},
+		{"service periods", "GET /v1/service-periods", auth.View, func(w http.ResponseWriter, _ *http.Request) {
+			writeJSON(w, s.cfg.ServicePeriods())
+		}},
 		{"metrics", "GET /metrics", auth.View, inOwnLane(s.cfg.Metrics.ServeHTTP)},
 		{"clients", "GET /v1/clients", auth.View, inOwnLane(withQueue(s.handleClients))},
 		{"clients", "GET /v1/clients/changes", auth.View, inOwnLane(s.handleClientChanges)},

@@ -76,6 +76,8 @@ type Config struct {
 	Controller Controller
 	Operator   Operator
 	Elections  Elections
+	// ServicePeriods returns the periods in which the cluster could serve clients, oldest first.
+	ServicePeriods func() []adminapi.ServicePeriod
 	// ForgetFaults removes the node's crashes and link breaks up to a time from its history.
 	ForgetFaults func(until time.Time)
 	Guard        QuorumGuard // nil disables the protection of the quorum

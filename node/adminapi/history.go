@@ -16,6 +16,9 @@ type History struct {
 	// reconnections to the same leader. Both are oldest first, and omit requested faults.
 	Crashes    []Fault `json:"crashes,omitempty"`
 	LinkBreaks []Fault `json:"link_breaks,omitempty"`
+	// Service is the newest period that [Client.ServicePeriods] returns, and ServicePeriods is their number.
+	Service        ServicePeriod `json:"service,omitzero"`
+	ServicePeriods int           `json:"service_periods,omitempty"`
 }
 
 // Fault is a crash or a broken replication link from which a node has recovered.

@@ -102,6 +102,7 @@ var fileKinds = []fileKind{
 	{name: "PROGRESS", pattern: "PROGRESS"},
 	{name: "REVOCATIONS", pattern: "REVOCATIONS"},
 	{name: "audit log", pattern: "audit*.jsonl*"},
+	{name: "service periods", pattern: "service.json.gz"},
 	{name: "lock", pattern: "lock"},
 	{name: "reserve", pattern: "reserve-*"},
 	{name: "partly received snapshot", pattern: "incoming/*"},

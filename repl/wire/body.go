@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 
 	"baton/store/record"
@@ -105,6 +106,16 @@ type Heartbeat struct {
 	Time              int64    // opaque value that the follower echoes in HeartbeatAck
 	Followers         []string // IDs of the connected followers, including the receiver
 	CannotServe       string   // why the leader cannot serve, or ""; cut to MaxString bytes
+	Service           Service
+}
+
+// Service describes the newest period in which the leader could serve clients. Followers record it for the
+// history of outages. It has no effect on replication or elections.
+type Service struct {
+	Number uint64        // counts the periods of the epoch from 1; 0 if there is none
+	Length time.Duration // from the start of the period to its last moment of service
+	Idle   time.Duration // from that moment to the heartbeat
+	Cause  string        // why the period ends, or ""
 }
 
 // HeartbeatAck answers a Heartbeat.
@@ -198,7 +209,9 @@ func (h Heartbeat) appendTo(b []byte) []byte {
 	b = appendU64(b, uint64(h.Commit), uint64(h.LeaderEnd), uint64(h.Time))
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(h.Followers)))
 	b = appendStrings(b, h.Followers...)
-	return appendStrings(b, h.CannotServe)
+	b = appendStrings(b, h.CannotServe)
+	b = appendU64(b, h.Service.Number, uint64(h.Service.Length), uint64(h.Service.Idle))
+	return appendStrings(b, h.Service.Cause)
 }
 
 func (h HeartbeatAck) appendTo(b []byte) []byte { return appendU64(b, uint64(h.Time)) }
@@ -396,6 +409,12 @@ func (d *decoder) readHeartbeat() Heartbeat {
 		h.Followers = append(h.Followers, d.readString())
 	}
 	h.CannotServe = replaceUnprintable(d.readString())
+	h.Service = Service{
+		Number: d.readUint(8),
+		Length: time.Duration(d.readUint(8)),
+		Idle:   time.Duration(d.readUint(8)),
+		Cause:  replaceUnprintable(d.readString()),
+	}
 	return h
 }
 

@@ -35,7 +35,8 @@
 //	   8 Append       leader    commit, then whole batches as package record defines them
 //	   9 Ack          follower  received, flushed, applied, partial, flags (1 byte; 1 = backlogged)
 //	  10 Heartbeat    leader    commit, leader's end, time (8, opaque), number of connected followers (2), ID of each,
-//	                            why the leader cannot serve (empty if it can)
+//	                            why the leader cannot serve (empty if it can), then its newest service period:
+//	                            number (8), length and idle time (8 each, nanoseconds), cause of its end
 //	  11 HeartbeatAck follower  time of the answered heartbeat
 //	  12 Snapshot     leader    leader's end, commit, start and end of the snapshot, then its manifest
 //	  13 Want         follower  part (1), position of the first missing byte

@@ -101,6 +101,7 @@ type Parts struct {
 	ZKAuth          func() *adminapi.ZooKeeperAuth
 	ZKEnsemble      func() []adminapi.ZooKeeperServer
 	Faults          func() (crashes, linkBreaks []adminapi.Fault)
+	Service         func() (newest adminapi.ServicePeriod, count int)
 	Storage         func() adminapi.Storage
 	Halt            func() *adminapi.Halt
 	DiskProblem     func() (fault adminapi.DiskFault, reason string)

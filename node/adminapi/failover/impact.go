@@ -55,12 +55,13 @@ type Count struct {
 	Value    *uint64  `json:"value,omitempty"` // nil if the accuracy is Unknown or NotApplicable
 }
 
-// Accuracy states how a [Count] relates to the true number.
+// Accuracy states how a [Count] or the duration of an [Outage] relates to the true number.
 type Accuracy string
 
 // Accuracy values.
 const (
 	Exact         Accuracy = "exact"
+	About         Accuracy = "about"
 	AtLeast       Accuracy = "at_least"
 	AtMost        Accuracy = "at_most"
 	Unknown       Accuracy = "unknown"

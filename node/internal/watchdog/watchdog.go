@@ -69,7 +69,7 @@ type Leader interface {
 	// Observe returns the input of the stall detector, without the faults that the watchdog finds.
 	Observe(repl.LeaderStatus) stall.Observation
 	// Publish passes the detector's report to the followers.
-	Publish(stall.Report)
+	Publish(repl.LeaderStatus, stall.Report)
 	// Abort ends the leadership.
 	Abort(why string)
 	// Suspend disconnects the clients until Resume is called. Both may be called repeatedly.
@@ -280,7 +280,7 @@ func (w *Watchdog) checkService(leader Leader, replication repl.LeaderStatus, ve
 	if w.fileShortage() == fdlimit.Exhausted {
 		obs.NoClients = cmp.Or(obs.NoClients, w.FilesProblem())
 	}
-	leader.Publish(w.detector.Observe(time.Now(), obs))
+	leader.Publish(replication, w.detector.Observe(time.Now(), obs))
 }
 
 // checkSuperseded ends a leadership after a higher epoch. The role loop does the same, but it may be

@@ -21,9 +21,9 @@ type idleLeader struct {
 	report stall.Report
 }
 
-func (*idleLeader) Epoch() record.Epoch                         { return 1 }
-func (*idleLeader) Observe(repl.LeaderStatus) stall.Observation { return stall.Observation{} }
-func (l *idleLeader) Publish(r stall.Report)                    { l.report = r }
+func (*idleLeader) Epoch() record.Epoch                           { return 1 }
+func (*idleLeader) Observe(repl.LeaderStatus) stall.Observation   { return stall.Observation{} }
+func (l *idleLeader) Publish(_ repl.LeaderStatus, r stall.Report) { l.report = r }
 
 func TestFaultsReachTheReport(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -1,0 +1,106 @@
+package servicelog
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
+	"baton/store/vfs"
+)
+
+const (
+	// fileName holds the periods as a JSON array. The gzip format keeps the writes small, and has a checksum.
+	fileName     = "service.json.gz"
+	fileBytesMax = 1 << 20
+	// saveInterval is the time between two saves of a period that lasts. It limits the error in the time of
+	// a power failure.
+	saveInterval = 2 * time.Second
+	// checkInterval limits the delay until the start or the end of a period is saved.
+	checkInterval = 500 * time.Millisecond
+)
+
+// Run loads the periods of earlier processes, and then saves the periods until ctx ends. It saves the end of
+// a period before it returns. It only logs I/O errors, and blocks for as long as the disk does.
+func (l *Log) Run(ctx context.Context) {
+	path := filepath.Join(l.cfg.Dir, fileName)
+	earlier, err := readFile(l.cfg.FS, path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		l.cfg.Logger.Warn("cannot read the outage history", "file", path, "error", err)
+	}
+	l.addEarlier(earlier)
+
+	compressor := gzip.NewWriter(nil)
+	var saved adminapi.ServicePeriod
+	failing := false
+	for running := true; running; {
+		running = sleep.UntilTick(ctx, checkInterval)
+		newest, _ := l.Summary()
+		changed := newest.Compare(saved) != 0 || newest.Cause != saved.Cause
+		isDue := newest.Length-saved.Length > saveInterval-checkInterval/2
+		if !changed && !isDue {
+			continue
+		}
+		err := writeFile(l.cfg.FS, path, compressor, l.Periods())
+		if err == nil {
+			saved = newest
+		} else if !failing {
+			l.cfg.Logger.Warn("cannot save the outage history", "file", path, "error", err)
+		}
+		failing = err != nil
+	}
+}
+
+// addEarlier inserts the periods of earlier processes before those of this process.
+func (l *Log) addEarlier(earlier []adminapi.ServicePeriod) {
+	if len(earlier) == 0 {
+		return
+	}
+	earlier[len(earlier)-1].Restarted = true
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.periods {
+		earlier = appendPeriod(earlier, p)
+	}
+	l.periods = earlier
+}
+
+func readFile(fsys vfs.FS, path string) ([]adminapi.ServicePeriod, error) {
+	compressed, err := vfs.ReadFile(fsys, path, fileBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	reader, err := gzip.NewReader(bytes.NewReader(compressed))
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(reader, fileBytesMax))
+	if err != nil {
+		return nil, err
+	}
+	var periods []adminapi.ServicePeriod
+	err = json.Unmarshal(text, &periods)
+	if err != nil {
+		return nil, err
+	}
+	return periods, nil
+}
+
+// writeFile replaces the file atomically. It reuses the compressor, whose buffers are large.
+func writeFile(fsys vfs.FS, path string, compressor *gzip.Writer, periods []adminapi.ServicePeriod) error {
+	var compressed bytes.Buffer
+	compressor.Reset(&compressed)
+	err := json.NewEncoder(compressor).Encode(periods)
+	err = errors.Join(err, compressor.Close())
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(fsys, path, compressed.Bytes())
+}

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/internal/servicelog"
+	"baton/repl"
+	"baton/repl/stall"
+	"baton/store/vfs"
+)
+
+// serviceLogStopTimeout limits the wait for the last save of the service log.
+const serviceLogStopTimeout = 2 * time.Second
+
+// newServiceLog returns the log of service periods. fsys is not the watched disk, so a slow save starts no election.
+func (n *Node) newServiceLog(fsys vfs.FS) *servicelog.Log {
+	return servicelog.New(servicelog.Config{
+		Node:              n.cfg.ID,
+		IsNew:             n.sealedEpoch() == 0,
+		HeartbeatInterval: n.cfg.heartbeatInterval(),
+		ObserveInterval:   stall.Interval(n.cfg.ElectionTimeout),
+		ClusterSize:       n.clusterSize,
+		FS:                fsys,
+		Dir:               n.cfg.DataDir,
+		Logger:            n.cfg.Logger,
+	})
+}
+
+// startServiceLog loads and saves the service log in the background until stop is called.
+func (n *Node) startServiceLog() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		n.service.Run(ctx)
+	}()
+	return func() {
+		cancel()
+		select {
+		case <-done:
+		case <-time.After(serviceLogStopTimeout):
+		}
+	}
+}
+
+// recordService passes the state of this leader to the service log. It does not wait for the disk.
+func (l *leadership) recordService(st repl.LeaderStatus, report stall.Report) {
+	n := l.n
+	blocked := report.Blocked || report.Stalled > 0 || st.Transferring || n.halt.Current() != nil
+	n.service.Observe(servicelog.Observation{
+		Accepting: l.isServing() && !blocked,
+		Commit:    st.Commit,
+		HasQuorum: st.Quorum.OK,
+		Answered:  quorumAnswerTime(st.Followers, n.policy.Followers(st.Quorum.Replicas)),
+		Missing:   st.Quorum.Missing,
+	})
+}
+
+// quorumAnswerTime returns the latest time since which the required number of voters has answered a heartbeat.
+func quorumAnswerTime(followers []repl.FollowerStatus, required int) time.Time {
+	if required == 0 {
+		return time.Now()
+	}
+	var answers []time.Time
+	for _, f := range followers {
+		if f.Voter {
+			answers = append(answers, f.Answered)
+		}
+	}
+	if len(answers) < required {
+		return time.Time{}
+	}
+	slices.SortFunc(answers, time.Time.Compare)
+	return answers[len(answers)-required]
+}
+
+// announceEnd tells the followers why this leader is about to stop serving. An empty cause withdraws the
+// announcement. A requested stop remains the cause of the transfer that it includes.
+func (l *leadership) announceEnd(cause adminapi.EndCause) {
+	if l.n.stop.isRequested() {
+		cause = adminapi.EndCause(l.n.stop.cause())
+	}
+	l.n.service.Announce(cause)
+	l.leader.SendHeartbeats()
+}
