@@ -59,19 +59,20 @@ func startWith(t *testing.T, f interface {
 	require.NoError(t, err)
 	ring := events.New("n1", 16, nil)
 	s := admin.Start(admin.Config{
-		Listener:     ln,
-		Revoker:      fakeRevoker{},
-		Restarter:    &fakeRestarter{},
-		Settings:     func() adminapi.Config { return adminapi.Config{} },
-		Reporter:     f,
-		Controller:   f,
-		Operator:     o,
-		Elections:    fakeElections{},
-		Events:       ring,
-		Token:        token,
-		Metrics:      http.NotFoundHandler(),
-		Advertised:   "n1.example:61611",
-		ForgetFaults: func(time.Time) {},
+		Listener:       ln,
+		Revoker:        fakeRevoker{},
+		Restarter:      &fakeRestarter{},
+		Settings:       func() adminapi.Config { return adminapi.Config{} },
+		Reporter:       f,
+		Controller:     f,
+		Operator:       o,
+		Elections:      fakeElections{},
+		Events:         ring,
+		Token:          token,
+		Metrics:        http.NotFoundHandler(),
+		Advertised:     "n1.example:61611",
+		ForgetFaults:   func(time.Time) {},
+		ServicePeriods: func() []adminapi.ServicePeriod { return nil },
 	})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring

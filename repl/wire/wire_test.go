@@ -34,7 +34,7 @@ func bodies() []wire.Body {
 		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, ForceSnapshot: true},
 		wire.Attach{ForceSnapshot: true},
 		wire.Snapshot{LeaderEnd: 9, Commit: 8, Start: 3, End: 7, Manifest: []byte("what comes")},
-		wire.Heartbeat{Followers: []string{"n2", "n3"}},
+		wire.Heartbeat{Followers: []string{"n2", "n3"}, Service: wire.Service{Number: 2, Length: 3, Idle: 4, Cause: "stop"}},
 		wire.Probe{},
 		wire.Want{Part: 2, At: 1 << 40},
 		wire.Chunk{Part: 1, At: 5, Sum: [32]byte{6}, Data: []byte("a piece")},

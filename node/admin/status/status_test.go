@@ -55,6 +55,7 @@ func TestStatusCombinesTheRoleAndTheParts(t *testing.T) {
 			Probes:      zero[map[string]readiness.Probes],
 			ClusterSize: func() int { return 5 },
 			ZKEnsemble:  zero[[]adminapi.ZooKeeperServer],
+			Service:     func() (adminapi.ServicePeriod, int) { return adminapi.ServicePeriod{}, 0 },
 			Faults:      func() (crashes, linkBreaks []adminapi.Fault) { return nil, nil },
 			Users:       func() *adminapi.Users { return &adminapi.Users{Count: 2, Digest: "d"} },
 			DiskProblem: func() (adminapi.DiskFault, string) { return adminapi.DiskFull, "full" },

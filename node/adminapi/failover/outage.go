@@ -110,6 +110,11 @@ func groupPeriods(records []witness) []period {
 func outageBetween(before, after period, recorders int) Outage {
 	a := before[0]
 	b := after[0]
+	leader, _ := before.recordOf(a.Leader)
+	_, leaderResumed := after.recordOf(a.Leader)
+	if a.Epoch == b.Epoch && leaderResumed && leader.Cause != "" { // the leader has measured the whole outage
+		before = period{leader}
+	}
 	consecutive := (b.Epoch == a.Epoch && b.Number == a.Number+1) || (b.Epoch == a.Epoch+1 && b.Number == 1)
 	o := before.outageAfter(recorders, consecutive)
 	if o.Accuracy == AtLeast {
@@ -189,14 +194,15 @@ func (p period) recordOf(node string) (witness, bool) {
 // lastWitness returns the record that dates the end of p. It prefers the followers if the leader had no quorum
 // without them, so that the result does not change when a failed leader returns.
 func (p period) lastWitness() witness {
+	leader, _ := p.recordOf(p[0].Leader)
 	followers := slices.DeleteFunc(slices.Clone(p), func(w witness) bool { return w.node == w.Leader })
 	if len(followers) >= p.blockingCount() {
 		last := slices.MaxFunc(followers, compareLengths)
-		if last.Cause != "" && !last.Restarted {
+		leaderServedAlone := leader.Length-last.Length > time.Second // a weak sync mode allows that
+		if last.Cause != "" && !last.Restarted && !leaderServedAlone {
 			return last
 		}
 	}
-	leader, _ := p.recordOf(p[0].Leader)
 	if leader.Cause != "" {
 		return leader
 	}
@@ -234,6 +240,19 @@ var causePhrases = map[adminapi.EndCause]string{
 	adminapi.EndDisconnected: "failed",
 }
 
+// describeNodes names the nodes that have a record of p.
+func (p period) describeNodes() string {
+	if len(p) >= p.lastWitness().Members {
+		return "all nodes"
+	}
+	var ids []string
+	for _, w := range p {
+		ids = append(ids, w.node)
+	}
+	slices.Sort(ids)
+	return strings.Join(ids, ", ")
+}
+
 // describeEnd returns the cause and the details of the outage that follows p. The leader knows the cause best.
 func (p period) describeEnd() (cause, details string) {
 	last := p.lastWitness()
@@ -244,13 +263,13 @@ func (p period) describeEnd() (cause, details string) {
 	allRestarted := !anySurvived && len(p) > 1
 	switch {
 	case allRestarted && leader.Cause == "":
-		return "all nodes went down", "they crashed or lost power"
+		return p.describeNodes() + " went down", "crash or power failure"
 	case leaderCrashed && (last.Cause == "" || last.Cause == adminapi.EndDisconnected):
 		return last.Leader + " failed", "its process ended without a clean stop"
 	case phrase == "":
 		return UnknownCause, ""
 	case allRestarted:
-		details = "all nodes restarted before service returned"
+		details = p.describeNodes() + " restarted before service returned"
 	case len(leader.Missing) > 0:
 		details = "missing: " + strings.Join(leader.Missing, ", ")
 	}
