@@ -29,7 +29,7 @@ var jmsPrograms = []string{"text", "kinds", "compressed", "acknowledge", "redeli
 	"durable", "reply", "refusals", "composite", "produce", "consume", "backlog", "stomp", "emoji"}
 
 // jmsBulkPrograms lists the programs that send thousands of messages.
-var jmsBulkPrograms = []string{"produce", "consume", "backlog"}
+var jmsBulkPrograms = []string{"produce", "consume"}
 
 // runJMS runs JMS programs, and calls lose in the middle of each to interrupt its broker.
 func runJMS(t *testing.T, client, uri, stomp string, lose func(), programs ...string) {
