@@ -141,9 +141,6 @@ type faultDetails struct {
 // For a hidden fault, it records only the time.
 func (c *Cluster) recordFault(v fault.Verb, d faultDetails) {
 	c.lastAction.Store(new(time.Now()))
-	if l := c.Load(); l != nil {
-		l.SkipNextPause()
-	}
 	if v.Hidden {
 		return
 	}

@@ -35,8 +35,8 @@ type Config struct {
 	Queues    []string // queue names, assigned to the producers round-robin; default demo.orders
 	BodySize  int      // body size in bytes; default 256
 	Prefetch  int      // prefetch limit of each consumer; default 100
-	// PauseLastQueue pauses the consumers of the last queue for up to 8 s in every 30 s, so that its
-	// depth rises and falls. The first pause begins after 10 s.
+	// PauseLastQueue pauses the consumers of the last queue for up to 15 s in every 25 s, so that its
+	// depth rises and falls. The first pause begins with the load.
 	PauseLastQueue bool
 
 	// OnReceipt, if not nil, is called for each confirmed send. It receives the time at which the

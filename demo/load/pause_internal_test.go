@@ -24,8 +24,8 @@ func simulateDepth(rate float64, seconds int) (depths []int) {
 }
 
 func TestPauseMakesTheDepthRiseAndDrain(t *testing.T) {
-	depths := simulateDepth(150, 60)
-	for second, want := range map[int]int{9: 0, 14: 600, 18: 1200, 20: 600, 23: 0, 39: 0, 48: 1200, 53: 0} {
+	depths := simulateDepth(150, 3600)
+	for second, want := range map[int]int{2: 300, 15: 2250, 20: 750, 23: 0, 40: 2250, 48: 0, 3590: 2250, 3598: 0} {
 		require.InDelta(t, want, depths[second-1], 2, "after %d s", second)
 	}
 	for _, depth := range simulateDepth(3000, 20) {
@@ -33,18 +33,20 @@ func TestPauseMakesTheDepthRiseAndDrain(t *testing.T) {
 	}
 }
 
-func TestNoPauseBeginsSoonAfterAFault(t *testing.T) {
-	p := &pauser{began: time.Unix(1700000000, 0), share: 1, bodySize: 256}
-	at := func(seconds int) time.Time { return p.began.Add(time.Duration(seconds) * time.Second) }
-	p.skipNext(at(5))
-	require.Zero(t, p.delay(at(11), 100))
-	p.skipNext(at(12))
-	require.Zero(t, p.delay(at(13), 100), "a second fault does not restore the skipped pause")
-	require.Zero(t, p.delay(at(41), 100))
-
-	require.Positive(t, p.delay(at(71), 100))
-	p.skipNext(at(72))
-	require.Positive(t, p.delay(at(73), 100), "a pause that has begun continues")
-	require.Zero(t, p.delay(at(90), 100))
-	require.Zero(t, p.delay(at(101), 100))
+func TestBacklogOfALoadFaultIsNotAttributedToThePause(t *testing.T) {
+	l := &Load{
+		cfg:    Config{Rate: 100, Queues: []string{"payments"}},
+		pauser: &pauser{share: 1, bodySize: 256},
+	}
+	l.pauser.delay(l.pauser.began, l.cfg.Rate)
+	for name, inject := range map[string]func(){
+		"held consumers": func() { l.PauseConsumers(true) },
+		"slow consumers": func() { l.SetConsumerDelay(time.Second) },
+		"higher rate":    func() { l.SetRate(1000) },
+	} {
+		l.Reset()
+		require.Equal(t, "payments", l.PausedQueue())
+		inject()
+		require.Empty(t, l.PausedQueue(), name)
+	}
 }

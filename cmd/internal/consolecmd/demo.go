@@ -466,14 +466,8 @@ func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console
 	return rec, f.serve.runConsole(ctx, cmd, cfg, course.Course)
 }
 
-// postStartupHints explains the pauses of the workload. Outside a lesson, it also announces the browser example.
+// postStartupHints announces the browser example, except in a lesson.
 func (f *demoFlags) postStartupHints(c *cluster.Cluster, src *data.Source, notices tui.Notices) {
-	workload := f.consoleLoad()
-	hasWorkload := workload.Rate > 0 && len(workload.Queues) > 0
-	if hasWorkload && workload.PauseLastQueue {
-		paused := workload.Queues[len(workload.Queues)-1]
-		src.AddEvent("", "the demo pauses the consumers of "+paused+" for up to 8 s in every 30 s, but not soon after a fault")
-	}
 	if f.lesson == "" {
 		src.AddEvent("", browserExampleHint(c))
 		notices.Post(tui.Notice{Text: browserExampleHint(c)})
