@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 	"baton/tui/recording"
@@ -155,4 +156,50 @@ func TestLiveFrozenAndRecordedTimelinesAgree(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, live, strings.Join(timelineOf(show(recorded).View()), "\n"), "recorded frame %d", i)
 	}
+}
+
+// runWithManyQueues returns the last snapshot of a cluster with 200 queues of a constant depth, and the queue payments.
+// The depths of payments are one second apart.
+func runWithManyQueues(constant uint64, payments []float64) *data.Snapshot {
+	previous := tuitest.MustState("healthy")
+	previous.History = nil
+	previous.Queues = nil
+	for i := range 200 {
+		previous.Queues = append(previous.Queues, data.QueueRow{Queue: adminapi.Queue{Name: fmt.Sprint("audit", i), Depth: constant}})
+	}
+	for i, depth := range payments {
+		s := *previous
+		s.At = s.At.Add(time.Second)
+		s.QueuesAt = s.At
+		s.Queues = append(s.Queues[:200:200], data.QueueRow{
+			Queue: adminapi.Queue{Name: "payments", Depth: uint64(depth)},
+			Trend: payments[max(0, i-data.TrendLength) : i+1],
+		})
+		s.History = s.History.Append(data.NewSample(previous, &s))
+		previous = &s
+	}
+	return previous
+}
+
+func TestTimelinePrefersQueuesThatChanged(t *testing.T) {
+	for _, constant := range []uint64{0, 1_000_000} {
+		view := func(depths []float64, secondsLater int, keys ...string) string {
+			depths = append(depths, slices.Repeat(depths[len(depths)-1:], secondsLater)...)
+			return startModel(Config{Theme: plain()}, runWithManyQueues(constant, depths), 80, 24, keys...).View()
+		}
+		require.Regexp(t, "payments.*▆", view([]float64{0, 1000}, 20), "a step, on the scale of its own lane")
+		require.Regexp(t, "payments.*▆ max 1 000", view([]float64{0, 1000, 0}, 20))
+		require.NotContains(t, view([]float64{0, 1000, 0}, 55), "payments", "the change has left the axis")
+		require.Regexp(t, "payments.*▆", view([]float64{0, 1000, 0}, 4000, "z"), "merged samples keep the change")
+	}
+}
+
+func TestTimelineNamesThePausedConsumerOnce(t *testing.T) {
+	s := tuitest.MustState("healthy")
+	s.Queues = []data.QueueRow{*s.QueueByName("payments")}
+	s.Ledger.PausedQueue = "payments"
+	s.History = data.History{data.NewSample(nil, s)}
+	view := startModel(configFor(plain(), s), s, 80, 24).View()
+	require.Contains(t, view, "the demo paused the payments consumer")
+	require.Equal(t, 1, strings.Count(view, "pause"))
 }

@@ -153,6 +153,9 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 		if history == nil {
 			history = &queueHistory{}
 			l.history[q.Name] = history
+			if !l.at.IsZero() { // the queue was created after the previous list
+				history.trend.push(0)
+			}
 		}
 		rows[i] = history.addSample(q, now, trendDue)
 		history.seen = now

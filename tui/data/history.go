@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -41,7 +42,8 @@ type Sample struct {
 	Winner    string // elected leader of Epoch; empty during the election
 	ZooKeeper Activity
 	Nodes     []NodeSample
-	// Queues holds the queues of [Snapshot.UrgentQueues]. It is empty if the depths were unknown.
+	// Queues holds the queues that changed the most in the last minute; see [RankQueues].
+	// It is empty if the depths were unknown.
 	Queues []QueueSample `json:",omitempty"`
 }
 
@@ -53,10 +55,12 @@ type NodeSample struct {
 	Behind   uint64 `json:",omitempty"` // lag in bytes; 0 if it is unknown or less than 0.1 s
 }
 
-// QueueSample is the state of one queue in a [Sample].
+// QueueSample is the range of the depth of one queue in a [Sample]. The range includes the depth in the previous
+// snapshot, so it shows a change even if the previous sample omits the queue.
 type QueueSample struct {
 	Name    string
-	Depth   uint64 `json:",omitempty"`
+	Depth   uint64 `json:",omitempty"` // highest depth
+	Low     uint64 `json:",omitempty"` // lowest depth
 	Planned bool   `json:",omitempty"` // the demo causes the backlog on purpose
 }
 
@@ -143,8 +147,20 @@ func NewSample(previous, s *Snapshot) Sample {
 	if s.QueuesStale {
 		return sample
 	}
-	for _, q := range s.UrgentQueues() {
-		sample.Queues = append(sample.Queues, QueueSample{Name: q.Name, Depth: q.Depth, Planned: q.Name == s.Ledger.PausedQueue})
+	for _, q := range RankQueues(s.Queues, HistoryQueues, (*QueueRow).recentDepths) {
+		sample.Queues = append(sample.Queues, s.sampleQueue(previous, q))
+	}
+	return sample
+}
+
+// sampleQueue returns the sample of a queue. The previous snapshot may be nil.
+func (s *Snapshot) sampleQueue(previous *Snapshot, q *QueueRow) QueueSample {
+	sample := QueueSample{Name: q.Name, Depth: q.Depth, Planned: q.Name == s.Ledger.PausedQueue}
+	if previous == nil || previous.QueuesAt.IsZero() {
+		sample.Low = q.Depth
+	} else if before := previous.QueueByName(q.Name); before != nil {
+		sample.Low = min(q.Depth, before.Depth)
+		sample.Depth = max(q.Depth, before.Depth)
 	}
 	return sample
 }
@@ -228,7 +244,7 @@ func (s *Sample) Queue(name string) (QueueSample, bool) {
 }
 
 // mergeSamples returns one sample for the interval of two consecutive ones. It has the nodes of the later sample,
-// and also its queues unless they are unknown.
+// and the queues that changed the most.
 func mergeSamples(earlier, later Sample) Sample {
 	merged := later
 	merged.From = earlier.From
@@ -249,18 +265,37 @@ func mergeSamples(earlier, later Sample) Sample {
 		n.Behind = max(n.Behind, before.Behind)
 	}
 
-	if len(later.Queues) == 0 {
-		merged.Queues = earlier.Queues
-		return merged
-	}
-	merged.Queues = slices.Clone(later.Queues)
-	for i, q := range merged.Queues {
-		before, _ := earlier.Queue(q.Name)
-		if before.Depth > q.Depth {
-			merged.Queues[i] = before
+	merged.Queues = mergeQueues(earlier.Queues, later.Queues)
+	return merged
+}
+
+// mergeQueues returns the union of two lists. It keeps the HistoryQueues queues with the widest ranges.
+func mergeQueues(earlier, later []QueueSample) []QueueSample {
+	merged := slices.Clone(later)
+	for _, q := range earlier {
+		i := slices.IndexFunc(merged, func(other QueueSample) bool { return other.Name == q.Name })
+		if i < 0 {
+			merged = append(merged, q)
+		} else {
+			merged[i] = merged[i].Merge(q)
 		}
 	}
-	return merged
+	if len(merged) <= HistoryQueues {
+		return merged
+	}
+	slices.SortStableFunc(merged, func(a, b QueueSample) int { return cmp.Compare(b.Depth-b.Low, a.Depth-a.Low) })
+	return slices.Clone(merged[:HistoryQueues])
+}
+
+// Merge returns a sample that covers two samples of one queue. If q is the zero value, it returns other.
+func (q QueueSample) Merge(other QueueSample) QueueSample {
+	if q == (QueueSample{}) {
+		return other
+	}
+	q.Low = min(q.Low, other.Low)
+	q.Depth = max(q.Depth, other.Depth)
+	q.Planned = q.Planned || other.Planned
+	return q
 }
 
 // Append returns h with a further sample. Like the built-in append, it may write to the spare capacity of h.

@@ -100,5 +100,5 @@ func TestSampleHasTheBacklogsOfManyQueues(t *testing.T) {
 	s.Derive()
 	queues := data.NewSample(nil, s).Queues
 	require.Len(t, queues, data.HistoryQueues)
-	require.Equal(t, []data.QueueSample{{Name: "4000", Depth: 40}, {Name: "0"}}, queues[:2])
+	require.Equal(t, []data.QueueSample{{Name: "4000", Depth: 40, Low: 40}, {Name: "0"}}, queues[:2])
 }

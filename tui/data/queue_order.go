@@ -1,6 +1,8 @@
 package data
 
 import (
+	"cmp"
+	"math/bits"
 	"slices"
 
 	"baton/node/adminapi/problem"
@@ -49,19 +51,43 @@ func (q *QueueRow) Urgency() float64 {
 	return rank*problemWeight + float64(q.Depth)
 }
 
-// UrgentQueues returns the first [HistoryQueues] queues in the order of [QueueRow.Urgency], and then of their
-// names. The result is not nil, and points into s.Queues.
-func (s *Snapshot) UrgentQueues() []*QueueRow {
-	first := make([]*QueueRow, 0, HistoryQueues+1)
-	for i := range s.Queues {
-		q := &s.Queues[i]
-		urgency := q.Urgency()
-		place := len(first)
-		for place > 0 && urgency > first[place-1].Urgency() {
-			place--
+// RankQueues returns at most limit queues, beginning with those whose depth has changed the most. The function
+// depths returns the lowest and the highest depth of a queue in the period of interest.
+//
+// Changes are compared by their power of two, so that similar queues do not displace each other. The variation of a
+// normal backlog is no change. Ties are ordered by [QueueRow.Urgency], and then as in the input.
+func RankQueues(queues []QueueRow, limit int, depths func(*QueueRow) (low, high uint64)) []*QueueRow {
+	type rank struct {
+		queue   *QueueRow
+		change  int
+		urgency float64
+	}
+	ranks := make([]rank, len(queues))
+	for i := range queues {
+		q := &queues[i]
+		ranks[i] = rank{queue: q, urgency: q.Urgency()}
+		low, high := depths(q)
+		isNormal := q.Consumers > 0 && float64(high) <= NormalBacklog(q.OutRate)
+		if !isNormal {
+			ranks[i].change = bits.Len64(high - low)
 		}
-		first = slices.Insert(first, place, q)
-		first = first[:min(HistoryQueues, len(first))]
+	}
+	slices.SortStableFunc(ranks, func(a, b rank) int {
+		return cmp.Or(cmp.Compare(b.change, a.change), cmp.Compare(b.urgency, a.urgency))
+	})
+	first := make([]*QueueRow, min(limit, len(ranks)))
+	for i := range first {
+		first[i] = ranks[i].queue
 	}
 	return first
+}
+
+// recentDepths returns the lowest and the highest depth of the last [TrendLength] seconds.
+func (q *QueueRow) recentDepths() (low, high uint64) {
+	low, high = q.Depth, q.Depth
+	for _, depth := range q.Trend {
+		low = min(low, uint64(depth))
+		high = max(high, uint64(depth))
+	}
+	return low, high
 }

@@ -54,16 +54,6 @@ func (c *caption) addClusterState() {
 	c.addDivergence()
 	c.addNormalOperation()
 	c.addNotes()
-	c.addPausedConsumer()
-}
-
-// addPausedConsumer explains that the demo pauses a consumer, unless the caption already has two rows.
-func (c *caption) addPausedConsumer() {
-	paused := c.snap.Ledger.PausedQueue
-	captionIsShort := len(c.lines) < 2
-	if paused != "" && c.snap.Leader != "" && captionIsShort {
-		c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
-	}
 }
 
 // captionDuration is how long the caption describes an event that has ended.

@@ -1,7 +1,9 @@
 package timeline
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"baton/node/adminapi/problem"
 	"baton/tui/component"
@@ -10,10 +12,49 @@ import (
 	"baton/tui/style"
 )
 
-// minDepthScale is the smallest range of the charts of the queues, in messages.
+// minDepthScale is the smallest range of the chart of a queue, in messages.
 const minDepthScale = 100
 
-// drawQueues draws the depth of each selected queue. All charts have one scale.
+// visibleDepths returns the range of the depth of each queue within the axis, by name.
+func (d *drawing) visibleDepths() map[string]data.QueueSample {
+	depths := map[string]data.QueueSample{}
+	for x := range d.axis.columns {
+		for _, q := range d.axis.columns[x].Queues {
+			depths[q.Name] = depths[q.Name].Merge(q)
+		}
+	}
+	return depths
+}
+
+// selectQueues returns the queues that get a lane. It sorts them by name, so that the lanes do not swap their places.
+func (d *drawing) selectQueues(depths map[string]data.QueueSample) []*data.QueueRow {
+	limit := min(d.heights.queues, data.HistoryQueues)
+	queues := data.RankQueues(d.Queues, limit, func(q *data.QueueRow) (low, high uint64) {
+		return depths[q.Name].Low, depths[q.Name].Depth
+	})
+	slices.SortFunc(queues, func(a, b *data.QueueRow) int { return cmp.Compare(a.Name, b.Name) })
+	return queues
+}
+
+// queueNotes returns the text for the title row of the section, longest form first. It names the consumer that the
+// demo has paused, and counts the queues if some have no lane.
+func (d *drawing) queueNotes(queues []*data.QueueRow, depths map[string]data.QueueSample) []string {
+	var notes []string
+	prefix := ""
+	if len(queues) < len(d.Snap.Queues) {
+		count := fmt.Sprintf("%d of %d", len(queues), len(d.Snap.Queues))
+		prefix = count + "; "
+		notes = []string{prefix + "screen 6 has all", count}
+	}
+	for _, q := range queues {
+		if depths[q.Name].Planned {
+			notes = slices.Insert(notes, 0, prefix+"the demo paused the "+q.Label()+" consumer", prefix+"demo paused a consumer")
+		}
+	}
+	return notes
+}
+
+// drawQueues draws the depth of each selected queue. Each chart has its own scale.
 func (d *drawing) drawQueues() {
 	if d.heights.queues == 0 {
 		return
@@ -24,34 +65,26 @@ func (d *drawing) drawQueues() {
 	if age := page.QueuesAgeNote(d.Frame); age != "" {
 		rule.figure = age
 	}
-	if len(d.Queues) < len(s.Queues) {
-		count := fmt.Sprintf("%d of %d", len(d.Queues), len(s.Queues))
-		const afterTitle = 4
-		rule.plot.writeAt(afterTitle, style.Dim, count+"; screen 6 has all", count)
-	}
+	depths := d.visibleDepths()
+	queues := d.selectQueues(depths)
+	const afterTitle = 4
+	rule.plot.writeAt(afterTitle, style.Dim, d.queueNotes(queues, depths)...)
 
-	scale := uint64(minDepthScale)
-	for x := range d.axis.columns {
-		for _, q := range d.Queues {
-			sample, _ := d.axis.columns[x].Queue(q.Name)
-			scale = max(scale, sample.Depth)
-		}
-	}
-	pitch := d.heights.queues / max(1, len(d.Queues))
-	spare := d.addLane(Lane{}, d.heights.queues-pitch*len(d.Queues))
+	pitch := d.heights.queues / max(1, len(queues))
+	spare := d.addLane(Lane{}, d.heights.queues-pitch*len(queues))
 	if len(s.Queues) == 0 && !s.QueuesAt.IsZero() {
 		spare[0].plot.writeAt(0, style.Dim, "no queues; the first send creates one", "no queues")
 	}
 	var labels []string
-	for _, q := range d.Queues {
+	for _, q := range queues {
 		labels = append(labels, q.Label())
 	}
-	for _, q := range d.Queues {
+	for _, q := range queues {
 		rows := d.addLane(Lane{Queue: q.Name}, pitch)
 		lane := rows[pitch-1]
 		lane.label = d.cursor(lane.lane) + d.ShortName(q.Label(), labels, d.labelWidth-2)
 		lane.figure = d.describeQueue(q)
-		d.drawDepth(rows, q, scale)
+		d.drawDepth(rows, q, max(minDepthScale, depths[q.Name].Depth))
 	}
 }
 
@@ -76,13 +109,24 @@ func (d *drawing) drawDepth(rows []*row, q *data.QueueRow, scale uint64) {
 			peak, peakColumn = sample, x
 		}
 	}
-	depth := component.Grouped(peak.Depth)
-	switch {
-	case peak.Depth < minDepthScale:
-	case peak.Planned:
-		labelPeak(rows, peakColumn, style.Dim, depth+" (demo pause)", "demo pause")
-	case peak.Depth > q.Depth:
-		labelPeak(rows, peakColumn, style.Dim, "max "+depth)
+	if peak.Depth < minDepthScale || peak.Depth <= q.Depth {
+		return
+	}
+	label := "max " + component.Grouped(peak.Depth)
+	if len(rows) > 1 {
+		labelPeak(rows, peakColumn, style.Dim, label)
+		return
+	}
+	// A single row has no space above the bars, so the label replaces a part of the baseline.
+	isEmpty := func(x int) bool {
+		sample, _ := d.axis.columns[x].Queue(q.Name)
+		return float64(sample.Depth) <= data.NormalBacklog(0)
+	}
+	for _, s := range spans(d, isEmpty) {
+		if s.from > peakColumn && isEmpty(s.from) {
+			rows[0].plot.labelSpan(s, style.Dim, label)
+			return
+		}
 	}
 }
 
@@ -114,8 +158,6 @@ func (d *drawing) describeQueue(q *data.QueueRow) string {
 		rest = t.Paint(style.Bad, status)
 	case q.HasProblem():
 		rest = t.Paint(style.Warn, status)
-	case q.Name == d.Snap.Ledger.PausedQueue:
-		rest = t.Paint(style.Dim, "demo pause")
 	case status == problem.StatusOK:
 		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
 		rest = t.Paint(style.Dim, d.rateFigures(component.Short(q.InRate), component.Short(q.OutRate), oldest))

@@ -8,8 +8,6 @@
 package timeline
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,8 +22,9 @@ type Options struct {
 	// Since, if not zero, makes the axis cover the time from Since to the present. Otherwise the axis covers at most
 	// the last 40 to 80 seconds, depending on the width.
 	Since time.Time
-	// Queues lists the queues that may get a lane, most important first. If it is nil, the section is omitted.
-	Queues []*data.QueueRow
+	// Queues lists the queues that may get a lane. Those that changed the most within the axis are preferred.
+	// If it is nil, the section is omitted.
+	Queues []data.QueueRow
 	Focus  Lane // the lane that has the cursor
 	Past   bool // the snapshot is not the live one, so the axis ends with its time instead of "now"
 }
@@ -61,7 +60,6 @@ func Render(f page.Frame, h int, opts Options) Picture {
 		return Picture{}
 	}
 	d := &drawing{Frame: f, Options: opts, glyphs: glyphsOf(f.Theme), heights: divideHeight(h, f.Snap, opts.Queues)}
-	d.selectQueues()
 	d.divideWidth()
 	d.axis = newAxis(f.Snap.History, d.plotWidth, opts.Since)
 	d.marks = d.failoverMarks()
@@ -105,7 +103,7 @@ type heights struct {
 
 // divideHeight divides h rows among the sections. The nodes get about three fifths of the rows that the charts
 // share. Their rows do not depend on the number of queues, so the lanes keep their places.
-func divideHeight(h int, s *data.Snapshot, queues []*data.QueueRow) heights {
+func divideHeight(h int, s *data.Snapshot, queues []data.QueueRow) heights {
 	nodes := max(1, len(s.Nodes))
 	free := h - (minHeight - 1) - nodes // rows beyond the borders and one row for each node
 	takeSection := func() int {
@@ -145,15 +143,6 @@ func divideHeight(h int, s *data.Snapshot, queues []*data.QueueRow) heights {
 	return out
 }
 
-// selectQueues keeps the queues that fit. If these are all queues of the cluster, it sorts them by name, so that
-// their lanes keep their places.
-func (d *drawing) selectQueues() {
-	d.Queues = slices.Clone(d.Queues[:min(len(d.Queues), d.heights.queues)])
-	if len(d.Queues) == len(d.Snap.Queues) {
-		slices.SortFunc(d.Queues, func(a, b *data.QueueRow) int { return cmp.Compare(a.Name, b.Name) })
-	}
-}
-
 // Widths in cells.
 const (
 	minLabelWidth   = 11
@@ -168,8 +157,8 @@ func (d *drawing) divideWidth() {
 	for i := range d.Snap.Nodes {
 		longest = max(longest, nodePrefixWidth+component.Width(d.Snap.Nodes[i].ID))
 	}
-	for _, q := range d.Queues {
-		longest = max(longest, 1+component.Width(q.Label()))
+	for i := range d.Queues { // also those without a lane, because their selection depends on the axis
+		longest = max(longest, 1+component.Width(d.Queues[i].Label()))
 	}
 	d.labelWidth = max(minLabelWidth, min(longest+1, d.W/4))
 	switch {

@@ -369,9 +369,10 @@ func addHistory(s *data.Snapshot) {
 			sample.SendsMS = 1000
 		}
 		sample.Queues = nil
-		for _, q := range s.UrgentQueues() {
+		for _, q := range s.Queues[:min(len(s.Queues), data.HistoryQueues)] {
 			if age < len(q.Trend) {
-				sample.Queues = append(sample.Queues, data.QueueSample{Name: q.Name, Depth: uint64(q.Trend[len(q.Trend)-1-age])})
+				depth := uint64(q.Trend[len(q.Trend)-1-age])
+				sample.Queues = append(sample.Queues, data.QueueSample{Name: q.Name, Depth: depth, Low: depth})
 			}
 		}
 		s.History = s.History.Append(sample)

@@ -51,7 +51,7 @@ func (v view) renderTimeline(w int) []string {
 
 	options := timeline.Options{Since: v.l.Begun, Past: v.ctx.ShowsPast()}
 	if q := v.s.QueueByName(v.l.Queue); q != nil {
-		options.Queues = []*data.QueueRow{q}
+		options.Queues = []data.QueueRow{*q}
 	}
 	const borderRows, usualRows = 2, 12
 	h := min(freeRows, max(usualRows, fullHeight/2))

@@ -59,9 +59,9 @@ var explanations = [paneCount]dialog.Explanation{
 	},
 	paneQueues: {
 		Title: "queue depth",
-		Text: "Each chart shows how many messages a queue holds. All charts have one scale. " +
+		Text: "Each chart shows how many messages a queue holds. Each chart has its own scale. " +
 			"The figures are the depth, and the messages per second that arrive and leave. " +
-			"If not all queues fit, those with a backlog come first. Press enter to browse a queue, or 6 for all queues.",
+			"If not all queues fit, those that changed the most are shown. Press enter to browse a queue, or 6 for all queues.",
 		Terms: []string{"depth", "oldest", "consumers"},
 	},
 	paneProblems: {

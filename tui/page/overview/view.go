@@ -53,9 +53,12 @@ func showsDiagram(f page.Frame) bool { return len(f.Replay) > 0 || f.Snap.Messag
 // renderTimeline draws the timeline in the rows above the text.
 func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
 	options := timeline.Options{
-		Queues: f.Snap.UrgentQueues(),
+		Queues: f.Snap.Queues,
 		Focus:  p.focusedLane(),
 		Past:   p.ctx.ShowsPast(),
+	}
+	if options.Queues == nil { // the section keeps its rows until the first queue exists
+		options.Queues = []data.QueueRow{}
 	}
 	if p.zoomedOut {
 		options.Since = time.UnixMilli(0)
