@@ -50,9 +50,6 @@ const (
 // lastOutagePatterns find the duration of the last outage, by screen.
 var lastOutagePatterns = map[int][]*regexp.Regexp{
 	overviewScreen: {
-		regexp.MustCompile(`took over from \S+ in ` + durationPattern),
-		regexp.MustCompile(`leads again after ` + durationPattern),
-		regexp.MustCompile(`failover #\d+ ` + durationPattern + ` .*✓ first receipt`),
 		regexp.MustCompile(`\+` + durationPattern + ` +Sends are confirmed again`),
 	},
 	failoversScreen: {

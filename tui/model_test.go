@@ -412,31 +412,17 @@ func TestStopwatchTicksBetweenSnapshots(t *testing.T) {
 	received := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	_, cmd := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.NotNil(t, cmd, "the tick is armed")
-	require.Contains(t, m.View(), "failover #2 71 ms")
+	require.Contains(t, m.View(), "failover 71 ms")
 	_, again := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.Nil(t, again, "only one tick at a time")
 	_, cmd = m.Update(playback.TickMsg{At: received.Add(300 * time.Millisecond)})
 	require.NotNil(t, cmd)
-	require.Contains(t, m.View(), "failover #2 371 ms")
+	require.Contains(t, m.View(), "failover 371 ms")
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), received})
 	_, cmd = m.Update(playback.TickMsg{At: received.Add(time.Second)})
 	require.Nil(t, cmd, "no tick when nothing runs")
 }
 
-func TestFinishedFailoverLeavesOverview(t *testing.T) {
-	snap := tuitest.FailedOver()
-	snap.Derive()
-	m := startModel(Config{Launched: true, Theme: plain()}, snap, 100, 30)
-	require.Contains(t, m.View(), "93 ms ✓ suspected")
-	later := tuitest.FailedOver()
-	later.At = later.At.Add(20 * time.Second)
-	later.Derive()
-	m.Update(snapshotMsg{later, time.Time{}})
-	require.NotContains(t, m.View(), "✓ suspected")
-	require.Contains(t, m.View(), "n2 took over from n1 in 93 ms")
-}
-
-// Bubble Tea delivers keys that arrive in one read as one message.
 func TestMultipleKeysInOneMessage(t *testing.T) {
 	src := &fakeSource{}
 	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)

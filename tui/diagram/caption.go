@@ -10,7 +10,6 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
-	"baton/node/pkg/textfmt"
 	rules "baton/repl/election"
 	"baton/repl/quorum"
 	"baton/tui/component"
@@ -104,14 +103,13 @@ func (c *caption) addObstacle() {
 	case leader.Fresh != data.Fresh:
 		c.add(style.Warn, "The leader "+leader.ID+" does not respond to this console.")
 	case leader.State == data.StateNoQuorum:
-		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.",
-			leader.ID, s.Quorum.InSync, s.Quorum.Replicas, s.Quorum.Size))
+		c.add(style.Bad, leader.ID+" cannot confirm sends.") // the worst problem gives the figures
 	case leader.State == data.StateStalled, leader.State == data.StateHalted:
 		c.add(style.Bad, leader.ID+": "+leader.Status.Reason)
 	case s.ZooKeeperUnobserved():
 		c.add(style.Warn, "This console cannot reach ZooKeeper, but the nodes can.")
 	case !s.ZooKeeperUp():
-		c.add(style.Warn, "ZooKeeper is down. "+leader.ID+" keeps serving, but no other node can take over.")
+		c.add(style.Warn, leader.ID+" keeps serving, because messages do not pass through ZooKeeper.")
 	}
 }
 
@@ -164,8 +162,8 @@ func (c *caption) addNotes() {
 	}
 }
 
-// noteOf returns what the state of a node omits, or "". The list of injected faults explains a process that the
-// user has stopped.
+// noteOf returns what the state of a node omits, or "". A process that the user has stopped needs no
+// explanation.
 func (c *caption) noteOf(n *data.Node) string {
 	isInjected := slices.ContainsFunc(c.snap.Faults, func(f data.Fault) bool { return f.Target == n.ID || f.Target == "" })
 	switch {
@@ -308,13 +306,12 @@ func (c *caption) addTakeover() {
 	}
 }
 
-// describeTakeover states who leads after a finished failover and how long the outage lasted.
+// describeTakeover states who leads after a finished failover. The timeline states the outage.
 // Unless the election rule is empty, it also states why that node won.
 func describeTakeover(r *failover.Run, rule rules.Rule) string {
-	outage := textfmt.Duration(r.Outage())
-	text := fmt.Sprintf("%s took over from %s in %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"), outage)
+	text := fmt.Sprintf("%s took over from %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"))
 	if r.LeaderAfter == r.LeaderBefore {
-		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, outage)
+		text = r.LeaderAfter + " leads again."
 	}
 	switch {
 	case rule == rules.RuleLongestLog:

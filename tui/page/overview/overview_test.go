@@ -160,8 +160,8 @@ func TestInjectedFaultsAreListed(t *testing.T) {
 		d := pagetest.New(t, Screen, state, 80, 24)
 		d.Context.Snap.Faults = []data.Fault{{Action: "delay", Target: "n3"}}
 		require.Contains(t, d.View(), "Injected: n3's links are delayed by 200 ms", state)
-		d.Context.Snap.Faults = append(d.Context.Snap.Faults, data.Fault{Action: "slow-disk"}, data.Fault{Action: "kill", Target: "n1"})
-		require.Contains(t, d.View(), "Injected: delay n3, slow-disk, kill n1", state)
+		d.Context.Snap.Faults = append(d.Context.Snap.Faults, data.Fault{Action: "slow-disk"}, data.Fault{Action: "cut", Target: "n1"})
+		require.Contains(t, d.View(), "Injected: delay n3, slow-disk, cut n1", state)
 	}
 	require.NotContains(t, pagetest.New(t, Screen, "healthy", 80, 24).View(), "Injected")
 }
@@ -217,6 +217,12 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 
 func TestOverviewHasNoPositionsOrZnodeNumbers(t *testing.T) {
 	d := pagetest.New(t, Screen, "catching-up", 200, 60)
-	require.Contains(t, d.View(), "follower n3 connected")
 	require.NotRegexp(t, `\d{10}|1 048 210|pid|rss|cpu`, d.View())
+}
+
+func TestTextDoesNotRepeatTheTimeline(t *testing.T) {
+	view := pagetest.New(t, Screen, "failed-over", 140, 40).View()
+	require.Equal(t, 1, strings.Count(view, "93 ms"), view)
+	require.NotContains(t, view, "Injected")
+	require.Len(t, strings.Split(view, "\n")[rowOf(view, "^╰")+1:], 3)
 }

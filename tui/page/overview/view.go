@@ -2,14 +2,11 @@ package overview
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"baton/demo/fault"
-	"baton/node/adminapi/failover"
-	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/diagram"
@@ -64,27 +61,26 @@ func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
 		options.Since = time.UnixMilli(0)
 	}
 	fullHeight := f.H + f.DialogRows
-	return timeline.Render(f, fullHeight-textHeight(fullHeight), options)
+	return timeline.Render(f, fullHeight-textHeight(f.W, fullHeight), options)
 }
 
-// textHeight returns the rows below the timeline, on a screen of h rows.
-func textHeight(h int) int {
+// textHeight returns the rows below the timeline, on a screen of w columns and h rows. The caption, the worst problem
+// and the hint have one row each. A narrow screen has another row for wrapped text.
+func textHeight(w, h int) int {
 	switch {
-	case h >= 34:
-		return 6
-	case h >= 26:
-		return 5
-	case h >= 16:
+	case h < 16:
+		return min(h, 2)
+	case w < wideWidth:
 		return 4
 	}
-	return min(h, 2)
+	return 3
 }
 
 // renderText draws at least h rows below the timeline, and returns the index of the problem in each row that has one.
 // Only the open problem list takes more rows.
 //
 // The rows go first to the worst problem, the hint, the start of the caption and the injected faults. Then follow the
-// rest of the caption, the other problems and, on a tall screen, the newest events.
+// rest of the caption and the other problems.
 func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int]int) {
 	if p.showsProblemList() && h > 1 {
 		return p.problems.renderList(f, h)
@@ -104,16 +100,12 @@ func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int
 	}
 	free -= len(last)
 
-	lines = caption(f, free)
+	lines = diagram.Caption(f, free)
 	summary := p.problems.summaryRows(f, h-len(last)-len(lines), p.focusedPane() == paneProblems)
 	problems = map[int]int{}
 	for _, row := range summary {
 		problems[len(lines)] = row.index
 		lines = append(lines, row.text)
-	}
-	const maxEvents, minRowsForEvents = 3, 5
-	if h >= minRowsForEvents {
-		lines = append(lines, eventRows(f, min(maxEvents, h-len(last)-len(lines)))...)
 	}
 	blank := make([]string, h-len(last)-len(lines))
 	return slices.Concat(lines, blank, last), problems
@@ -132,54 +124,31 @@ func (p *Page) renderDiagram(f page.Frame) []string {
 	if len(f.Replay) > 0 {
 		copy(text, replayRows(f, rows))
 	} else {
-		copy(text, caption(f, rows))
+		copy(text, diagram.Caption(f, rows))
 	}
 	return slices.Concat(lines, text, []string{p.hint(f)})[:f.H]
 }
 
-// resultDuration is how long the overview shows the phases of a completed failover.
-const resultDuration = 8 * time.Second
-
-// displayedFailover returns the failover that is in progress or has just ended, or nil.
-func displayedFailover(s *data.Snapshot) *failover.Run {
-	if s.Message() != nil { // the learner sets the pace of the failover
-		return nil
-	}
-	if r := s.ActiveFailover(); r != nil {
-		return r
-	}
-	r := s.LastFailover()
-	if r == nil || !r.Served() {
-		return nil
-	}
-	endedAt := r.Fault.Add(r.Outage())
-	if s.At.Sub(endedAt) >= resultDuration {
-		return nil
-	}
-	return r
+// isShownInLane reports whether the lane of a node already states an injected fault.
+func isShownInLane(s *data.Snapshot, injected data.Fault) bool {
+	return s.NodeByID(injected.Target) != nil && slices.Contains([]string{data.ActionKill, "stop", "pause"}, injected.Action)
 }
 
-// caption returns at most h rows that explain the state of the cluster. During a failover, a spare row lists its phases.
-func caption(f page.Frame, h int) []string {
-	lines := diagram.Caption(f, h)
-	if r := displayedFailover(f.Snap); r != nil && len(lines) < h {
-		lines = append(lines, phaseRow(f, r))
-	}
-	return lines
-}
-
-// faultRows lists the injected faults in at most h rows. If their descriptions need more than one row, it names
-// only the actions.
+// faultRows lists the injected faults that no lane states, in at most h rows. If their descriptions need more than
+// one row, it names only the actions.
 func faultRows(f page.Frame, h int) []string {
-	if len(f.Snap.Faults) == 0 || h < 1 {
-		return nil
-	}
 	var results, actions []string
 	for _, injected := range f.Snap.Faults {
+		if isShownInLane(f.Snap, injected) {
+			continue
+		}
 		verb, _ := fault.FindVerb(injected.Action)
 		action := strings.TrimSpace(injected.Action + " " + injected.Target)
 		results = append(results, cmp.Or(verb.DescribeResult(injected.Target), action))
 		actions = append(actions, action)
+	}
+	if len(actions) == 0 || h < 1 {
+		return nil
 	}
 	head := " " + f.Theme.Paint(style.Warn, "Injected:") + " "
 	text := component.Fit(f.W-component.Width(head), strings.Join(results, "; ")+".", strings.Join(actions, ", "))
@@ -189,41 +158,6 @@ func faultRows(f page.Frame, h int) []string {
 		rows[h-1] = component.Cut(rows[h-1], f.W-1, "") + f.Theme.Glyphs.Ellipsis
 	}
 	return rows
-}
-
-// phaseRow shows the duration of a failover, and marks the phases that have ended. If the frame is too
-// narrow, it omits the times of the phases, and then the phases.
-func phaseRow(f page.Frame, r *failover.Run) string {
-	title := " " + f.Theme.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + " "
-	switch {
-	case f.Snap.ActiveFailover() == nil:
-		title += textfmt.Duration(r.Outage()) + " "
-	case !r.Done(): // beside a complete list of phases, the running time would read as the result
-		title += textfmt.Duration(max(0, f.Now.Sub(r.Fault))) + " "
-	}
-	timed, plain := phaseLabels(f.Theme, r)
-	return component.Fit(f.W, title+" "+strings.Join(timed, "  "), title+strings.Join(plain, " "), title)
-}
-
-// phaseLabels returns the state symbol and the name of each phase, with and without the time at which it ended.
-func phaseLabels(t style.Theme, r *failover.Run) (timed, plain []string) {
-	for i, p := range r.Phases() {
-		mark := t.Glyphs.Pending
-		role := style.Dim
-		at := ""
-		ended := p.At >= 0
-		if ended {
-			mark = t.Glyphs.OK
-			at = " +" + textfmt.Duration(p.At)
-		} else if i == r.Running() {
-			mark = t.Glyphs.Timer
-			role = style.Accent
-		}
-		phase := t.Paint(role, mark+" "+p.Name)
-		plain = append(plain, phase)
-		timed = append(timed, phase+t.Paint(style.Dim, at))
-	}
-	return timed, plain
 }
 
 // Sizes for the phase chart beside the explanations of a replay, in cells.
