@@ -94,13 +94,7 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 // keys of the current screen.
 func (m *Model) footerButtons() (hints []button) {
 	local := m.router.localKeys()
-	global := m.activeKeys(nil) // without the bindings of the screen
-	for i, b := range global {
-		if b.InFooter && len(b.Keys) > 0 {
-			_, overridden := local.Find(b.Keys[0])
-			global[i].InFooter = !overridden
-		}
-	}
+	global := slices.DeleteFunc(m.activeKeys(nil), local.Overrides)
 	helpAndQuit, others := global[:2], global[2:] // activeKeys returns help and quit first
 
 	widthLeft := m.w
@@ -127,7 +121,9 @@ func tabButtons(r *router) (tabs []button) {
 	for _, format := range widestFirst {
 		tabs = tabs[:0]
 		for i, b := range keys {
-			tabs = append(tabs, button{format.renderTab(r, i, b.Label), b})
+			if !b.Unlisted {
+				tabs = append(tabs, button{format.renderTab(r, i, b.Label), b})
+			}
 		}
 		if component.Width(joinButtons(tabs)) <= r.ctx.W {
 			break

@@ -169,7 +169,7 @@ func fuzzView(t *testing.T, r *rand.Rand, text string, link page.Link) {
 		case 3:
 			msg = tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(text), Paste: true}
 		default:
-			keys := []string{"enter", "enter", "down", "down", "tab", "/", ":", "i", "x"}
+			keys := []string{"enter", "enter", "down", "down", "right", "/", ":", "i", "x"}
 			for _, b := range m.router.localKeys() {
 				keys = append(keys, b.Keys...)
 			}

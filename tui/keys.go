@@ -34,7 +34,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		{
 			Keys:     []string{"q"},
 			Label:    "quit",
-			Help:     "quit (a demo asks for confirmation)",
+			Help:     "quit the console",
 			InFooter: true,
 			Run:      m.requestQuit,
 		},
@@ -47,10 +47,11 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 			Run:   func() tea.Cmd { return tea.ClearScreen },
 		},
 		{
-			Keys:  []string{"ctrl+z"},
-			Label: "suspend",
-			Help:  "suspend the console; nodes keep running",
-			Run:   m.suspendToShell,
+			Keys:     []string{"ctrl+z"},
+			Label:    "suspend",
+			Help:     "suspend the console; nodes keep running",
+			Unlisted: m.cfg.Remote,
+			Run:      m.suspendToShell,
 		},
 	}
 
@@ -65,7 +66,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		m.router.screenKeys().WithTopic("screens"),
 		m.playback.KeyMap().WithTopic("playback"),
 		m.router.collectKeys(keymap.Global),
-		m.movementKeys().WithTopic("cursor"),
+		m.movementKeys(state).WithTopic("cursor"),
 		terminalKeys.WithTopic("general"),
 	)
 }
@@ -74,12 +75,12 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 func (m *Model) navigationKeys(state page.State) keymap.Map {
 	return keymap.Map{
 		{
-			Keys:        []string{"enter", "d"},
+			Keys:        []string{"enter"},
 			Label:       "open",
 			Help:        "open the selected problem, node, queue or pane",
 			InFooter:    true,
 			FooterLabel: component.Cut(state.Link.Label, 24, m.ctx.Theme.Glyphs.Ellipsis),
-			Disabled:    keymap.Unless(state.Link.Screen != "", "nothing is selected; press tab or click an item"),
+			Disabled:    keymap.Unless(state.Link.Screen != "", "there is nothing to open here"),
 			Run:         func() tea.Cmd { return m.ctx.Open(state.Link) },
 		},
 		m.menu.OpenBinding(state.Node),
@@ -91,13 +92,12 @@ func (m *Model) navigationKeys(state page.State) keymap.Map {
 			Run:      m.openExplanation,
 		},
 		{
-			Keys:     []string{"l"},
-			Label:    "logs",
-			Help:     "show the logs of the selected node",
-			Disabled: m.ctx.NoSnapshotReason(),
-			Run:      func() tea.Cmd { return m.ctx.Open(page.Link{Screen: page.LogsScreen, Item: state.Node}) },
+			Keys:     []string{"esc"},
+			Label:    "back",
+			Help:     "go back, clear the filter or end playback",
+			Unlisted: !m.router.canGoBack(state) && !m.playback.Frozen(),
+			Run:      m.goBack,
 		},
-		{Keys: []string{"esc"}, Label: "back", Help: "go back, clear the filter or end playback", Run: m.goBack},
 	}
 }
 
@@ -105,12 +105,7 @@ func (m *Model) navigationKeys(state page.State) keymap.Map {
 func (m *Model) searchKeys(state page.State) keymap.Map {
 	noSort := keymap.Unless(state.Sortable, "this screen cannot be sorted; press 6 for the queue list")
 	noFilter := keymap.Unless(state.Filterable, "this screen has no search; press 4 for logs or 6 for queues")
-	find := func(step page.FindMsg) tea.Cmd {
-		if state.Filter == "" {
-			return m.ctx.Status.Info("press / to search first; n and N then move between matches")
-		}
-		return m.router.sendToCurrent(step)
-	}
+	noMatches := cmp.Or(noFilter, keymap.Unless(state.Filter != "", "press / to search first"))
 	return keymap.Map{
 		{
 			Keys:     []string{filterKey},
@@ -127,15 +122,15 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 			Keys:     []string{"n"},
 			Label:    "next match",
 			Help:     "go to the next match",
-			Disabled: noFilter,
-			Run:      func() tea.Cmd { return find(1) },
+			Disabled: noMatches,
+			Run:      m.sendAction(page.FindMsg(1)),
 		},
 		{
 			Keys:     []string{"N"},
 			Label:    "previous match",
 			Help:     "go to the previous match",
-			Disabled: noFilter,
-			Run:      func() tea.Cmd { return find(-1) },
+			Disabled: noMatches,
+			Run:      m.sendAction(page.FindMsg(-1)),
 		},
 		{
 			Keys:     []string{sortKey},
@@ -171,7 +166,6 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 			Keys:     []string{"E"},
 			Label:    "export",
 			Help:     "save a report of this session",
-			InFooter: true,
 			Disabled: noExport,
 			Run:      m.saveReport,
 		},
@@ -179,6 +173,7 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 			Keys:     []string{"y"},
 			Label:    "copy",
 			Help:     "copy the selected name, message or line",
+			Unlisted: state.Selection == nil,
 			Disabled: m.ctx.NoSnapshotReason(),
 			Run:      func() tea.Cmd { return copySelection(m.ctx, state) },
 		},
@@ -192,28 +187,30 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	}
 }
 
-func (m *Model) movementKeys() keymap.Map {
-	move := func(msg page.MoveMsg, label, help string, keys ...string) keymap.Binding {
+func (m *Model) movementKeys(state page.State) keymap.Map {
+	move := func(msg page.MoveMsg, key, label, help string) keymap.Binding {
 		return keymap.Binding{
-			Keys:     keys,
+			Keys:     []string{key},
 			Label:    label,
 			Help:     help,
-			InFooter: msg == page.NextPane,
 			Disabled: m.ctx.NoSnapshotReason(),
 			Run:      m.sendAction(msg),
 		}
 	}
+	sideways := func(msg page.MoveMsg, key, direction string) keymap.Binding {
+		b := move(msg, key, key, "show the "+direction+" "+state.Sideways)
+		b.Disabled = keymap.Unless(state.Sideways != "", "press up or down to move on this screen")
+		return b
+	}
 	return keymap.Map{
-		move(page.NextPane, "next pane", "focus the next pane", "tab"),
-		move(page.PrevPane, "previous pane", "focus the previous pane", "shift+tab"),
-		move(page.Left, "left", "select the previous node", "left", "h"),
-		move(page.Right, "right", "select the next node", "right"),
-		move(page.Up, "up", "one row up", "up", "k"),
-		move(page.Down, "down", "one row down", "down", "j"),
-		move(page.PageUp, "page up", "one page up", "pgup", "ctrl+u"),
-		move(page.PageDown, "page down", "one page down", "pgdown", "ctrl+d"),
-		move(page.Top, "top", "go to the first row", "home", "g"),
-		move(page.Bottom, "bottom", "go to the last row", "end", "G"),
+		sideways(page.Left, "left", "previous"),
+		sideways(page.Right, "right", "next"),
+		move(page.Up, "up", "up", "one row up"),
+		move(page.Down, "down", "down", "one row down"),
+		move(page.PageUp, "pgup", "page up", "one page up"),
+		move(page.PageDown, "pgdown", "page down", "one page down"),
+		move(page.Top, "home", "top", "go to the first row"),
+		move(page.Bottom, "end", "bottom", "go to the last row"),
 		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse (turn off to select text)", Run: m.toggleMouse},
 	}
 }
@@ -228,8 +225,9 @@ var mainKeys = []string{"x", "U", "enter", "esc", "i", "A", ":", "q"}
 
 // openHelp shows the main keys and the keys of the current screen. The other keys are on a second page.
 func (m *Model) openHelp() tea.Cmd {
-	local := m.ctx.Offered(m.router.localKeys())
-	all := m.ctx.Offered(m.activeKeys(m.router.localKeys()))
+	local := m.ctx.Listed(m.router.localKeys())
+	all := m.ctx.Listed(m.activeKeys(m.router.localKeys()))
+	all = slices.DeleteFunc(all, m.router.localKeys().Overrides)
 	var main keymap.Map
 	for _, key := range mainKeys {
 		b, offered := all.Find(key)
@@ -294,6 +292,9 @@ var alternativeKeyHints = map[string]string{
 	"f10":       "press q to quit",
 	"ctrl+w":    "press q to quit",
 	"backspace": "press esc to go back",
+	"tab":       "press the arrow keys to move",
+	"j":         "press the arrow keys to move",
+	"k":         "press the arrow keys to move",
 	"o":         "press enter to open the selected item",
 	"w":         "press 6 for the full-width queue list",
 }

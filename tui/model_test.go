@@ -111,13 +111,13 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "the focused node is the action target",
 			state: "healthy",
-			keys:  []string{"right", "right", "x", "t", "y"},
+			keys:  []string{"down", "down", "x", "t", "y"},
 			did:   []string{"stop n3"},
 		},
 		{
 			name:  "killing the last follower needs confirmation",
 			state: "paused",
-			keys:  []string{"right", "x", "k"},
+			keys:  []string{"down", "x", "k"},
 			see:   "The quorum will be lost: 1 of 3 nodes remain",
 		},
 		{
@@ -135,13 +135,13 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "a stopped node can be started",
 			state: "failed-over",
-			keys:  []string{"left", "x", "s"},
+			keys:  []string{"up", "x", "s"},
 			did:   []string{"start n1"},
 		},
 		{
 			name:  "a paused node can be resumed",
 			state: "paused",
-			keys:  []string{"right", "right", "x", "c"},
+			keys:  []string{"down", "down", "x", "c"},
 			did:   []string{"resume n3"},
 		},
 		{
@@ -180,7 +180,7 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "leadership transfer to a lagging follower is refused",
 			state: "catching-up",
-			keys:  []string{"right", "right", "x", "T"},
+			keys:  []string{"down", "down", "x", "T"},
 			see:   "n3 is not in sync",
 		},
 		{
@@ -270,26 +270,19 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "enter opens the node details",
 			state: "healthy",
-			keys:  []string{"right", "enter"},
+			keys:  []string{"down", "enter"},
 			see:   "sealed 7; leader n1",
 		},
 		{
 			name:  "esc returns from the node details",
 			state: "healthy",
-			keys:  []string{"right", "enter", "esc"},
+			keys:  []string{"down", "enter", "esc"},
 			see:   "queue depth",
-		},
-		{
-			name:  "l opens the logs",
-			state: "two-failovers",
-			keys:  []string{"l"},
-			see:   "source n2",
-			not:   "sealed 8; leader",
 		},
 		{
 			name:  "enter opens the election screen",
 			state: "healthy",
-			keys:  []string{"tab", "tab", "tab", "enter"},
+			keys:  []string{"down", "down", "down", "enter"},
 			see:   "why is n1 the leader?",
 		},
 		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
@@ -324,7 +317,7 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "i explains the focused pane",
 			state: "healthy",
-			keys:  []string{"tab", "tab", "tab", "i"},
+			keys:  []string{"down", "down", "down", "i"},
 			see:   "has recorded the new epoch on disk",
 		},
 		{name: "the help dialog forwards unhandled keys", state: "healthy", keys: []string{"?", "x"}, see: "←→ target"},
@@ -378,7 +371,7 @@ func TestActionErrorStaysUntilKeyPress(t *testing.T) {
 		deliver(t, m, pagetest.Key(k))
 	}
 	require.Contains(t, m.View(), "no such process")
-	press(m, "tab")
+	press(m, "down")
 	require.NotContains(t, m.View(), "no such process")
 }
 
@@ -393,7 +386,7 @@ func TestConfirmRechecksPreconditions(t *testing.T) {
 }
 
 func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
-	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", " ")
+	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "end", " ")
 	m.Update(snapshotMsg{tuitest.MustState("healthy"), time.Time{}})
 	held := m.View()
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})

@@ -22,7 +22,8 @@ func (m *Model) paletteEntries(query string) []dialog.Entry {
 	for _, b := range m.ctx.Offered(m.activeKeys(m.router.localKeys())) {
 		b.Disabled = m.ctx.DisabledReason(b)
 		listedAsView := b.Topic == "screens"
-		if b.Key() == paletteKey || listedAsView {
+		hasNoEffect := b.Unlisted || b.Disabled != "" // a search still finds the action, and shows the reason
+		if b.Key() == paletteKey || listedAsView || hasNoEffect && query == "" {
 			continue
 		}
 		e := dialog.Entry{Binding: b, Name: b.Label}
@@ -53,6 +54,9 @@ func linkEntry(ctx *page.Context, kind dialog.EntryKind, name, help string, l pa
 func viewEntries(r *router, query string) []dialog.Entry {
 	var screens, nouns []dialog.Entry
 	for i, b := range r.screenKeys() {
+		if b.Unlisted {
+			continue
+		}
 		s := r.screens[i]
 		screen := linkEntry(r.ctx, dialog.ViewEntry, s.Name, s.Help, page.Link{Screen: s.Name})
 		screen.Keys = b.Keys

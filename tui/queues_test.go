@@ -124,7 +124,7 @@ func TestMarkedMessageActions(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	require.NoError(t, err)
 	require.Len(t, files, 1)
-	settle(t, m, "D", "n", "M", "x", "enter", "g", " ", "down", " ", "D", "y", "g", "D", "y", "Z")
+	settle(t, m, "D", "n", "M", "x", "enter", "home", " ", "down", " ", "D", "y", "home", "D", "y", "Z")
 	require.Equal(t, []string{`move orders [4-1047006 4-1047008] all=false to="x"`, "delete [4-1047006 4-1047008] of orders",
 		"delete [4-1047006] of orders", "pause orders true"}, mutatingCalls(queues))
 	text, err := os.ReadFile(files[0])
@@ -137,7 +137,7 @@ func TestMarkedMessageActions(t *testing.T) {
 func TestDisconnectClient(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 140, 40)
-	settle(t, m, "C")
+	settle(t, m, "8")
 	settle(t, m, "d", "5", "m", "enter")
 	settle(t, m, "d", "x", "enter")
 	require.Contains(t, m.View(), "invalid duration")

@@ -223,3 +223,31 @@ func TestCountsOfOneAreSingular(t *testing.T) {
 }
 
 var wrongPlural = regexp.MustCompile(`\b1 (\w+ )?(replica|line|connection|subscription|message)s\b`)
+
+func TestEachActionHasOneKey(t *testing.T) {
+	forEachView(t, Config{Launched: true}, tuitest.MustState("lesson"), func(name string, m *Model) {
+		for _, b := range m.activeKeys(m.router.localKeys()) {
+			assert.LessOrEqual(t, len(b.Keys), 1, "%s: %s", name, b.Label)
+		}
+	})
+}
+
+func TestHelpListsOnlyKeysThatApply(t *testing.T) {
+	listed := func(state string, keys ...string) (names []string) {
+		s := tuitest.MustState(state)
+		m := startModel(configFor(plain(), s), s, 140, 40, append(keys, "?")...)
+		for _, topic := range m.ctx.Dialogs.Top().(*dialog.Help).Topics {
+			for _, line := range topic.Lines {
+				names = append(names, line.Keys)
+			}
+		}
+		return names
+	}
+	attached := listed("attached")
+	for _, key := range strings.Fields("7 x U A ! esc / n N s S ] } L ( ) - + ← →") {
+		assert.NotContains(t, attached, key)
+	}
+	assert.Subset(t, listed("failed-over"), strings.Fields("7 x A ! q ctrl+l"))
+	assert.Subset(t, listed("attached", " "), strings.Fields("esc ] } L"))
+	assert.Subset(t, listed("attached", "4"), strings.Fields("esc / ← →"))
+}

@@ -111,6 +111,11 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	return r.sendToCurrent(page.OpenMsg(l))
 }
 
+// canGoBack reports whether goBack would change the view, which has the given state.
+func (r *router) canGoBack(state page.State) bool {
+	return state.Filter != "" || state.InDetail || len(r.history) > 0 || r.current != homeScreen
+}
+
 // goBack undoes one navigation step. It clears the filter, closes a detail view, or returns to the
 // previous or the home screen. It reports false if there was nothing to undo.
 func (r *router) goBack() (cmd tea.Cmd, ok bool) {
@@ -195,11 +200,13 @@ func (r *router) collectKeys(scope keymap.Scope) (keys keymap.Map) {
 // screenKeys returns the bindings that switch screens. The first nine screens have number keys.
 // Pressing the key of the current screen closes its detail view.
 func (r *router) screenKeys() keymap.Map {
+	showsDemo := r.ctx.Live != nil && r.ctx.Live.Launched
 	keys := make(keymap.Map, len(r.screens))
 	for i, s := range r.screens {
 		keys[i] = keymap.Binding{
-			Label: s.Name,
-			Help:  s.Help,
+			Label:    s.Name,
+			Help:     s.Help,
+			Unlisted: s.DemoOnly && !showsDemo && i != r.current,
 			Run: func() (cmd tea.Cmd) {
 				if i == r.current && r.currentState().InDetail {
 					cmd = r.sendToCurrent(page.CloseMsg{})

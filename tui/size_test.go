@@ -81,7 +81,7 @@ func TestSizes(t *testing.T) {
 						}
 						m.Update(tea.WindowSizeMsg{Width: w, Height: h})
 						if keys == nil && name == "overview" {
-							press(m, "tab")
+							press(m, "right")
 						}
 						requirePartsFit(t, fmt.Sprint(name, keys), m)
 					}

@@ -107,9 +107,9 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	switch k {
 	case "esc", OpenKey, "q":
 		s.Pop()
-	case "left", "shift+tab":
+	case "left":
 		m.cycleTarget(-1)
-	case "right", "tab":
+	case "right":
 		m.cycleTarget(1)
 	case "+", "=":
 		m.killDelay = min(m.killDelay+killDelayStep, adminapi.MaxKillDelay)

@@ -47,7 +47,7 @@ var glossary = map[string]string{
 // Explain is the dialog that shows an [Explanation]. Any key closes it.
 type Explain struct {
 	Explanation
-	Forward func(tea.KeyMsg) tea.Cmd // receives keys such as tab, after the dialog has closed
+	Forward func(tea.KeyMsg) tea.Cmd // receives the other keys, after the dialog has closed
 }
 
 // HandleKey implements [Dialog]. Every key closes the dialog. Keys other than the close keys are then passed
@@ -74,7 +74,7 @@ func (e *Explain) View(a Area) []string {
 		label := t.Paint(style.Strong, component.Pad(term, termWidth))
 		lines = append(lines, component.WrapHanging(label, glossary[term], w)...)
 	}
-	return a.Render(a.Box(e.Title, "tab next pane  esc close"), lines)
+	return a.Render(a.Box(e.Title, "esc close"), lines)
 }
 
 // maxTextWidth limits the lines of an explanation, in cells, because longer lines are hard to read.

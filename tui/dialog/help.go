@@ -23,19 +23,19 @@ type Help struct {
 // HandleKey implements [Dialog].
 func (h *Help) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	h.View(s.Area) // initializes h.scroll, because a key can arrive before the first frame
-	asksForMore := slices.Contains([]string{" ", "down", "j", "pgdown", "ctrl+d"}, key.String())
+	asksForMore := slices.Contains([]string{" ", "down", "pgdown"}, key.String())
 	if len(h.Summary) > 0 && asksForMore {
 		h.Summary = nil
 		return nil
 	}
 	switch key.String() {
-	case "down", "j":
+	case "down":
 		h.scroll.ScrollDown(1)
-	case "up", "k":
+	case "up":
 		h.scroll.ScrollUp(1)
-	case "pgdown", "ctrl+d", " ":
+	case "pgdown", " ":
 		h.scroll.PageDown()
-	case "pgup", "ctrl+u":
+	case "pgup":
 		h.scroll.PageUp()
 	case "?", "q", "esc", "enter":
 		s.Pop()

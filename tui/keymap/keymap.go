@@ -31,6 +31,7 @@ type Binding struct {
 	Topic       string   // heading in the help; defaults to the name of the screen
 	Scope       Scope
 	InFooter    bool   // list the binding in the footer
+	Unlisted    bool   // the action has no effect now, so the help and the tab bar omit the binding
 	FooterLabel string // label in the footer; defaults to Label
 	Mutates     bool   // the action changes the cluster, so a read-only console refuses it
 	Votes       bool   // the action changes the votes of a lesson, which a read-only console may do
@@ -63,13 +64,12 @@ func (b Binding) Key() string {
 }
 
 var keyNames = map[string]string{
-	" ":         "space",
-	"up":        "↑",
-	"down":      "↓",
-	"left":      "←",
-	"right":     "→",
-	"shift+tab": "S-tab",
-	"pgdown":    "pgdn",
+	" ":      "space",
+	"up":     "↑",
+	"down":   "↓",
+	"left":   "←",
+	"right":  "→",
+	"pgdown": "pgdn",
 }
 
 // KeyName returns the display name of a key, such as "↑" for "up".
@@ -96,6 +96,15 @@ func (m Map) Find(key string) (Binding, bool) {
 		}
 	}
 	return Binding{}, false
+}
+
+// Overrides reports whether m binds the first key of b to another action.
+func (m Map) Overrides(b Binding) bool {
+	if len(b.Keys) == 0 {
+		return false
+	}
+	other, found := m.Find(b.Keys[0])
+	return found && other.Help != b.Help
 }
 
 // InScope returns a copy of the bindings in the given scope.

@@ -105,6 +105,11 @@ func (c *Context) Offered(keys keymap.Map) keymap.Map {
 	})
 }
 
+// Listed is like Offered, but also removes the other bindings that have no effect now. It modifies keys.
+func (c *Context) Listed(keys keymap.Map) keymap.Map {
+	return slices.DeleteFunc(c.Offered(keys), func(b keymap.Binding) bool { return b.Unlisted || b.Disabled != "" })
+}
+
 // IfWritable returns a hint for keys that change the cluster, or "" on a read-only console.
 func (c *Context) IfWritable(hint string) string {
 	if c.ReadOnly != "" {

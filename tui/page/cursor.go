@@ -71,9 +71,7 @@ func (c *Cursor) Move(move MoveMsg, n, visible int) {
 // ListKeys maps key names to cursor movements. Dialogs use it to navigate their lists.
 var ListKeys = map[string]MoveMsg{
 	"up":     Up,
-	"k":      Up,
 	"down":   Down,
-	"j":      Down,
 	"pgup":   PageUp,
 	"pgdown": PageDown,
 	"home":   Top,

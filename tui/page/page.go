@@ -31,6 +31,8 @@ type Screen struct {
 	// whose View is the noun.
 	Nouns []string
 	New   func(*Context) Page
+	// DemoOnly omits the screen from the tab bar, the help and the command palette of an attached console.
+	DemoOnly bool
 	// ShowFirst, if not nil, reports whether the console should start on this screen. It is ignored
 	// once a screen has been selected.
 	ShowFirst func(*data.Snapshot) bool
@@ -54,6 +56,7 @@ type State struct {
 	Link        Link               // link that the enter key follows
 	Explanation dialog.Explanation // description of the focused pane
 	InDetail    bool               // a detail view is open; CloseMsg closes it
+	Sideways    string             // kind of item that Left and Right step through; empty if the screen handles neither
 	Sortable    bool               // the screen handles SortMsg
 	Filterable  bool               // the screen handles FilterMsg and FindMsg
 	Filter      string             // current filter text
@@ -147,8 +150,6 @@ const (
 	Bottom
 	Left
 	Right
-	NextPane
-	PrevPane
 )
 
 // JoinLines joins the lines of a screen with newlines. It removes embedded line breaks, so that

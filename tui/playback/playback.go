@@ -195,6 +195,7 @@ func (c *Controller) endPlayback() {
 // KeyMap returns the playback key bindings.
 func (c *Controller) KeyMap() keymap.Map {
 	noData := c.ctx.NoSnapshotReason()
+	isLive := !c.Frozen() && !c.hasPlayback()
 	noPlayback := keymap.Unless(c.hasPlayback(), "available only in a recording or a failover replay (A)")
 	if c.following.active {
 		noPlayback = "the presenter controls this replay; press esc to leave it"
@@ -204,6 +205,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{replayKey},
 			Label:    "replay",
 			Help:     "replay the last failover in slow motion",
+			Unlisted: noData != "" || c.ctx.Live.LastFailover() == nil,
 			Disabled: noData,
 			Run:      c.replayLastFailover,
 		},
@@ -211,7 +213,6 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{" "},
 			Label:    "freeze",
 			Help:     "freeze the screen or pause playback",
-			InFooter: true,
 			Disabled: noData,
 			Run:      c.toggleFreeze,
 		},
@@ -226,6 +227,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{"]"},
 			Label:    "step forward",
 			Help:     "show the next snapshot",
+			Unlisted: isLive,
 			Disabled: noData,
 			Run:      func() tea.Cmd { return c.stepSnapshot(1) },
 		},
@@ -240,6 +242,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{"}"},
 			Label:    "next event",
 			Help:     "jump to the next event",
+			Unlisted: isLive,
 			Disabled: noData,
 			Run:      func() tea.Cmd { return c.stepEvent(1) },
 		},
@@ -247,6 +250,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{liveKey},
 			Label:    "live",
 			Help:     "return to the live view",
+			Unlisted: !c.Frozen(),
 			Disabled: noData,
 			Run:      c.GoLive,
 		},

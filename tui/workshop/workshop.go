@@ -189,7 +189,7 @@ func (m *Model) keyMap() keymap.Map {
 		},
 	}
 	allSeats := keymap.Map{
-		{Keys: []string{"a", "+"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
+		{Keys: []string{"a"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
 		{
 			Keys:     []string{"l"},
 			Label:    "lesson",

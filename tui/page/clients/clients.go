@@ -152,15 +152,6 @@ func (m *model) KeyMap() keymap.Map {
 	}
 	keys := keymap.Map{
 		{
-			Keys:     []string{"C"},
-			Label:    "list clients",
-			Help:     "list or disconnect clients",
-			Scope:    keymap.Global,
-			Topic:    "actions",
-			Disabled: noClients,
-			Run:      open,
-		},
-		{
 			Keys:     []string{"d"},
 			Label:    "disconnect",
 			Help:     "disconnect the selected client",

@@ -56,29 +56,14 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			p.cursor.At = page.NoRow
 		}
 	case page.MoveMsg:
-		p.handleMove(msg)
+		const pageRows = 10
+		p.cursor.Move(msg, len(memberRows(p.ctx.Snap)), pageRows)
 	case page.ClickMsg:
 		if row := msg.Y - firstRowY; row >= 0 && row < len(memberRows(p.ctx.Snap)) {
 			p.cursor.At = row
 		}
 	}
 	return p, nil
-}
-
-// handleMove moves the cursor among the members. Left and right act as up and down. A move to another
-// pane switches between the election result and the raw znode.
-func (p *Page) handleMove(move page.MoveMsg) {
-	switch move {
-	case page.NextPane, page.PrevPane:
-		p.showZnode = !p.showZnode
-		return
-	case page.Left:
-		move = page.Up
-	case page.Right:
-		move = page.Down
-	}
-	const pageRows = 10
-	p.cursor.Move(move, len(memberRows(p.ctx.Snap)), pageRows)
 }
 
 // KeyMap implements [page.Page].

@@ -83,7 +83,7 @@ func (p *Page) KeyMap() keymap.Map { return nil }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
+	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport, Sideways: "failover"}
 	r, ok := p.selectedFailover(p.ctx.Snap)
 	switch {
 	case ok && p.showClients:
@@ -105,10 +105,10 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 		p.client.Move(move, len(r.Clients.Clients), p.ctx.H/2)
 	}
 	switch move {
-	case page.Left, page.PrevPane:
+	case page.Left:
 		p.fromNewest++ // an older failover
 		p.scroll.YOffset = 0
-	case page.Right, page.NextPane:
+	case page.Right:
 		p.fromNewest--
 		p.scroll.YOffset = 0
 	case page.Up:

@@ -23,6 +23,7 @@ var Screen = page.Screen{
 	Name:      page.LessonScreen,
 	Help:      "guided lessons",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
+	DemoOnly:  true,
 	ShowFirst: inProgress,
 }
 

@@ -115,6 +115,7 @@ func (p *Page) State() page.State {
 	s := page.State{
 		Title:       "logs",
 		Explanation: explanation,
+		Sideways:    "source",
 		Filterable:  true,
 		Filter:      p.filter.String(),
 		Selection:   p.selectedLine,
@@ -146,7 +147,7 @@ func (p *Page) cycleLevel() tea.Cmd {
 
 func (p *Page) toggleDetails() tea.Cmd {
 	if p.ctx.Snap.NodeByID(p.logSource) == nil {
-		return p.ctx.Status.Info("press tab to select a node first")
+		return p.ctx.Status.Info("press right to select a node first")
 	}
 	p.showDetails = !p.showDetails
 	return nil
@@ -196,9 +197,9 @@ func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
 		p.scrollBy(-wholeLog, f)
 	case page.Bottom:
 		p.paused = false
-	case page.NextPane, page.Right:
+	case page.Right:
 		p.cycleSource(f.Snap, 1)
-	case page.PrevPane, page.Left:
+	case page.Left:
 		p.cycleSource(f.Snap, -1)
 	}
 }

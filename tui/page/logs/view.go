@@ -84,7 +84,7 @@ func describeLineCounts(s *data.Snapshot, shown, hidden int) string {
 // renderLines draws the newest lines that fit into h rows.
 func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
-		return []string{f.Theme.Paint(style.Dim, "no matching lines (v change level, tab change source, esc clear filter)")}
+		return []string{f.Theme.Paint(style.Dim, "no matching lines (v change level, ←→ change source, esc clear filter)")}
 	}
 	const measuredLines, maxSourceWidth = 200, 10
 	sourceWidth := 2

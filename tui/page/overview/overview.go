@@ -254,42 +254,19 @@ func (p *Page) selectableLanes() (lanes []timeline.Lane) {
 	return slices.Compact(lanes)
 }
 
-// moveFocus handles a movement key. Up and down move between the lanes, or within the problem list. Tab visits each
-// lane and then the problem list. Left and right select a node.
+// moveFocus moves the cursor between the lanes, or within the problem list. From the worst problem below the
+// timeline, up selects the leader, and any other movement opens the list.
 func (p *Page) moveFocus(move page.MoveMsg) {
-	s := p.ctx.Snap
 	lanes := p.selectableLanes()
-	if len(s.Nodes) == 0 {
-		return
-	}
-	current := slices.Index(lanes, p.focusedLane())
-	step := 1
-	if move == page.PrevPane || move == page.Left {
-		step = -1
-	}
+	onProblem := p.focusedPane() == paneProblems
 	switch {
-	case move == page.Left || move == page.Right:
-		if p.focusedPane() == paneNodes {
-			p.focusLane(lanes[page.Cycle(current, step, len(s.Nodes))])
-		} else {
-			p.focusLane(timeline.Lane{})
-		}
-	case move == page.NextPane || move == page.PrevPane:
-		stops := len(lanes) + min(1, len(s.Problems))
-		if p.focusedPane() == paneProblems {
-			current = len(lanes)
-		}
-		next := page.Cycle(current, step, stops)
-		if next < len(lanes) {
-			p.focusLane(lanes[next])
-		} else {
-			p.listOpen = true
-		}
-	case p.focusedPane() == paneProblems:
+	case onProblem && !p.listOpen && move == page.Up:
+		p.focusLane(timeline.Lane{})
+	case onProblem:
 		p.listOpen = true
-		p.problems.moveCursor(move, s.Problems)
-	default:
-		cursor := page.Cursor{At: max(0, current)}
+		p.problems.moveCursor(move, p.ctx.Snap.Problems)
+	case len(lanes) > 0:
+		cursor := page.Cursor{At: max(0, slices.Index(lanes, p.focusedLane()))}
 		cursor.Move(move, len(lanes), len(lanes))
 		p.focusLane(lanes[cursor.At])
 	}

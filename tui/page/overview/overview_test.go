@@ -194,7 +194,7 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 		return d.Send(page.SnapshotMsg{}).View()
 	}
 	require.Contains(t, d.View(), "x  then  k  then  y  to kill the leader")
-	require.Contains(t, d.Send(page.Right).View(), "select the leader n1")
+	require.Contains(t, d.Send(page.Down).View(), "select the leader n1")
 	require.Contains(t, show(tuitest.FailedOver(), "start n1"), "A  to replay")
 	d.Context.Replay = []page.ReplayStep{{Text: "step"}}
 	require.Contains(t, d.Send(page.SnapshotMsg{}).View(), "esc  to return")

@@ -256,14 +256,14 @@ func (p *Page) State() page.State {
 	if p.showGroups {
 		return page.State{Title: "dead letters", Explanation: groupsExplanation, InDetail: true}
 	}
-	return page.State{Title: "queue", Explanation: explanation, InDetail: true, Selection: p.selectedBody}
+	return page.State{Title: "queue", Explanation: explanation, InDetail: true, Selection: p.selectedBody, Sideways: "line of the message"}
 }
 
 // messageKeys returns the bindings that apply to an open queue.
 func (p *Page) messageKeys() keymap.Map {
 	return keymap.Map{
 		{
-			Keys:     []string{"r", "enter"},
+			Keys:     []string{"r"},
 			Label:    "refresh",
 			Help:     "reload the messages",
 			InFooter: true,
@@ -391,9 +391,9 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 		p.groupCursor.Move(move, len(p.groups), p.ctx.H/2)
 		p.wanted = deadletter.Filter{}
 		p.linkedOrigin = ""
-	case move == page.Left || move == page.PrevPane:
+	case move == page.Left:
 		p.scroll.ScrollUp(1)
-	case move == page.Right || move == page.NextPane:
+	case move == page.Right:
 		p.scroll.ScrollDown(1)
 	default:
 		p.cursor.Move(move, len(p.result.Messages), p.ctx.H/2)

@@ -55,12 +55,6 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			p.cursor.At = slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == msg.Item })
 		}
 	case page.MoveMsg:
-		switch msg {
-		case page.Left, page.PrevPane:
-			msg = page.Up
-		case page.Right, page.NextPane:
-			msg = page.Down
-		}
 		p.cursor.Move(msg, len(p.ctx.Snap.Nodes), pageRows)
 	case page.ClickMsg:
 		if row := msg.Y - firstRowY; row >= 0 && row < len(p.ctx.Snap.Nodes) {
