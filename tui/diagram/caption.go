@@ -334,11 +334,11 @@ func (c *caption) addDivergence() {
 	}
 }
 
-// addNormalOperation states when the leader confirms a send, unless there is another statement.
+// addNormalOperation states when the leader confirms a send, unless there is another statement or a problem.
 func (c *caption) addNormalOperation() {
 	leader := c.snap.LeaderNode()
 	q := c.snap.Quorum
-	if len(c.lines) > 0 || leader == nil {
+	if len(c.lines) > 0 || len(c.snap.Problems) > 0 || leader == nil {
 		return
 	}
 	run := c.snap.LastFailover()
