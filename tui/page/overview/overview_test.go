@@ -224,5 +224,5 @@ func TestTextDoesNotRepeatTheTimeline(t *testing.T) {
 	view := pagetest.New(t, Screen, "failed-over", 140, 40).View()
 	require.Equal(t, 1, strings.Count(view, "93 ms"), view)
 	require.NotContains(t, view, "Injected")
-	require.Len(t, strings.Split(view, "\n")[rowOf(view, "^╰")+1:], 3)
+	require.Len(t, strings.Split(view, "\n")[rowOf(view, "^╰")+1:], 4)
 }

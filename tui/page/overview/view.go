@@ -61,19 +61,16 @@ func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
 		options.Since = time.UnixMilli(0)
 	}
 	fullHeight := f.H + f.DialogRows
-	return timeline.Render(f, fullHeight-textHeight(f.W, fullHeight), options)
+	return timeline.Render(f, fullHeight-textHeight(fullHeight), options)
 }
 
-// textHeight returns the rows below the timeline, on a screen of w columns and h rows. The caption, the worst problem
-// and the hint have one row each. A narrow screen has another row for wrapped text.
-func textHeight(w, h int) int {
-	switch {
-	case h < 16:
+// textHeight returns the rows below the timeline, on a screen of h rows. The caption, the worst problem, the injected
+// faults and the hint need one row each.
+func textHeight(h int) int {
+	if h < 16 {
 		return min(h, 2)
-	case w < wideWidth:
-		return 4
 	}
-	return 3
+	return 4
 }
 
 // renderText draws at least h rows below the timeline, and returns the index of the problem in each row that has one.
