@@ -422,7 +422,8 @@ func TestMultipleKeysInOneMessage(t *testing.T) {
 	bundle := func(s string, paste bool) {
 		deliver(t, m, tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(s), Paste: paste})
 	}
-	bundle("jhhxty", false)
+	press(m, "down", "down")
+	bundle("xty", false)
 	require.Equal(t, []string{"stop n3"}, src.did)
 	bundle("xky", true)
 	require.Equal(t, []string{"stop n3"}, src.did, "a paste presses no keys")

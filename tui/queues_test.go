@@ -137,7 +137,7 @@ func TestMarkedMessageActions(t *testing.T) {
 func TestDisconnectClient(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 140, 40)
-	settle(t, m, "8")
+	settle(t, m, ":", "clients", "enter")
 	settle(t, m, "d", "5", "m", "enter")
 	settle(t, m, "d", "x", "enter")
 	require.Contains(t, m.View(), "invalid duration")

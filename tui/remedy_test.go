@@ -125,7 +125,7 @@ func TestProblemListScrolls(t *testing.T) {
 		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.QueuePaused), Name: name})
 	}
 	m := startModel(Config{Theme: plain()}, withSymptoms(symptoms...), 80, 24)
-	require.Contains(t, m.View(), "! 6 more")
+	require.Contains(t, m.View(), "! 5 more")
 	press(m, "!", "end")
 	require.Contains(t, m.View(), "▸ WARN last")
 }
