@@ -84,7 +84,7 @@ func checkOutageDurations(f *frame) (compared int, err error) {
 		run, ok := f.run.finalFailover(epoch)
 		want := ""
 		if ok {
-			want = textfmt.Duration(run.Outage())
+			want = textfmt.Duration(run.Duration())
 		}
 		if shown != want && err == nil {
 			err = fmt.Errorf("the outage after epoch %d is %q, but the screen shows %q:\n%s", epoch, want, shown, f.screen(screen))
@@ -135,7 +135,7 @@ func checkOutageAgainstCounts(f *frame) (compared int, err error) {
 	var counts []uint64
 	for _, s := range f.run.frames {
 		elapsed := s.At.Sub(r.Fault)
-		if elapsed > margin && elapsed < r.Outage()-margin {
+		if elapsed > margin && elapsed < r.Duration()-margin {
 			counts = append(counts, s.Ledger.Confirmed)
 		}
 	}
@@ -190,7 +190,7 @@ func checkReports(t *testing.T, run *recordedRun) {
 		if !r.Done() {
 			continue
 		}
-		outage := regexp.QuoteMeta(textfmt.Duration(r.Outage()))
+		outage := regexp.QuoteMeta(textfmt.Duration(r.Duration()))
 		assert.Regexp(t, fmt.Sprintf(`Failover %d: .* %s`, r.ID, outage), text)
 		if run.output != "" {
 			unwrapped := strings.Join(strings.Fields(run.output), " ")

@@ -80,8 +80,8 @@ func checkNewestFailoverIsLabeled(f *frame) (compared int, err error) {
 	}
 	for _, rows := range f.timelineViews() {
 		compared++
-		if !strings.Contains(rows[0], " "+textfmt.Duration(run.Outage())+" ") {
-			return compared, fmt.Errorf("the outage lasted %v:\n%s", run.Outage(), strings.Join(rows, "\n"))
+		if !strings.Contains(rows[0], " "+textfmt.Duration(run.Duration())+" ") {
+			return compared, fmt.Errorf("the outage lasted %v:\n%s", run.Duration(), strings.Join(rows, "\n"))
 		}
 	}
 	return compared, nil

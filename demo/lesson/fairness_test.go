@@ -86,7 +86,7 @@ func TestOutageIsMeasuredFromTheAction(t *testing.T) {
 	s.Now.Runs = []failover.Run{{Epoch: 2, Fault: at.Add(-time.Hour), FirstReceipt: at.Add(2 * time.Second)}}
 	run, found := s.LastFailover()
 	require.True(t, found)
-	assert.Equal(t, 2*time.Second, run.Outage())
+	assert.Equal(t, 2*time.Second, run.Duration())
 }
 
 // The outage ends at the promotion until a producer reports its first receipt. The console and the report show

@@ -191,7 +191,7 @@ func outageDuration(s *Observation) time.Duration {
 	if !found || !run.Heard {
 		return -1
 	}
-	return run.Outage()
+	return run.Duration()
 }
 
 // failoverComplete checks that a producer has received a receipt from the new leader.

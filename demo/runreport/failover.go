@@ -23,7 +23,7 @@ func NewFailover(run failover.Run) Failover {
 		Clients:           run.Clients,
 	}
 	if run.Served() {
-		f.TotalMS = new(textfmt.Millis(run.Outage()))
+		f.TotalMS = new(textfmt.Millis(run.Duration()))
 	}
 	f.Phases = convertPhases(run)
 	return f
@@ -52,8 +52,8 @@ const Unfinished = "not finished"
 
 // Outcome describes how long the outage lasted and how it ended.
 func Outcome(run failover.Run) string {
-	outage := textfmt.Duration(run.Outage())
-	endsWithReceipt := run.Heard || run.Promoted.IsZero() // otherwise Run.Outage ends with the promotion
+	outage := textfmt.Duration(run.Duration())
+	endsWithReceipt := run.Heard || run.Promoted.IsZero() // otherwise Run.Duration ends with the promotion
 	switch {
 	case !run.Served():
 		return Unfinished

@@ -501,13 +501,13 @@ func (s *Snapshot) ActiveFailover() *failover.Run {
 }
 
 // Outage returns the duration of the outage of a failover, or -1 until that duration is final. Screens use it
-// instead of [failover.Run.Outage], which first ends at the promotion, and then at the first receipt.
+// instead of [failover.Run.Duration], which first ends at the promotion, and then at the first receipt.
 func (s *Snapshot) Outage(run failover.Run) time.Duration {
 	active := s.ActiveFailover()
 	if active != nil && active.ID == run.ID {
 		return -1
 	}
-	return run.Outage()
+	return run.Duration()
 }
 
 // servesDespite reports whether a leader serves clients although run has not recorded a promotion. Either the

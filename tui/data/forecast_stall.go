@@ -22,7 +22,7 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 		onlyThisAction := r.Action == action && !r.Compound
 		outageMeasured := r.Heard // a producer has observed the end of the outage
 		if onlyThisAction && outageMeasured && r.Automatic() {
-			stalls = append(stalls, r.Outage())
+			stalls = append(stalls, r.Duration())
 		}
 	}
 	slices.Sort(stalls)

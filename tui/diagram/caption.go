@@ -296,7 +296,7 @@ func (c *caption) addTakeover() {
 	if r.LeaderAfter != c.snap.Leader || r.Epoch != c.snap.Epoch || c.snap.LeaderNode().State == data.StatePromoting {
 		return
 	}
-	endedAt := r.Fault.Add(r.Outage())
+	endedAt := r.Fault.Add(r.Duration())
 	recent := c.snap.At.Sub(endedAt) <= captionDuration
 	old := c.snap.NodeByID(r.LeaderBefore)
 	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != r.LeaderAfter

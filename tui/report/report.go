@@ -131,7 +131,7 @@ func Compare(runs []failover.Run) []runreport.ActionStats {
 			group = outageGroup
 		}
 		if r.Served() {
-			outagesByGroup[group] = append(outagesByGroup[group], r.Outage())
+			outagesByGroup[group] = append(outagesByGroup[group], r.Duration())
 		}
 	}
 	out := []runreport.ActionStats{}

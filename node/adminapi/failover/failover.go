@@ -61,10 +61,10 @@ func (r Run) Done() bool { return !r.FirstReceipt.IsZero() }
 // even if no send has been confirmed.
 func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
 
-// Outage returns the time from the fault to the first receipt of a monitored producer. Without such
-// a receipt, it returns the time until the new leader accepted clients. It returns -1 while the
-// outage lasts.
-func (r Run) Outage() time.Duration {
+// Duration returns the time from Fault to the first receipt of a monitored producer. Without such a receipt, it
+// returns the time until the new leader accepted clients, or -1 until then. It is not the duration of the
+// [Outage], which can begin long before a node notices the fault.
+func (r Run) Duration() time.Duration {
 	// A receipt that only the leader has reported can be late, so it counts only if the promotion time is unknown.
 	endsAtReceipt := r.Heard || r.Promoted.IsZero()
 	switch {
@@ -82,7 +82,7 @@ func (r Run) WaitedForOperator() bool {
 	if !r.Served() {
 		return false
 	}
-	outageEnd := r.Fault.Add(r.Outage())
+	outageEnd := r.Fault.Add(r.Duration())
 	return r.Repaired.After(r.Fault) && r.Repaired.Before(outageEnd)
 }
 

@@ -279,9 +279,9 @@ func TestTransferKnownOnlyFromEvents(t *testing.T) {
 		r := tr.Runs()[0]
 		require.Equal(t, "transfer to n2", r.Cause, i)
 		require.Equal(t, []int{-1, 10, 12, 15, -1}, millis(r), i)
-		require.Equal(t, []any{true, false, 15 * time.Millisecond}, []any{r.Served(), r.Done(), r.Outage()}, i)
+		require.Equal(t, []any{true, false, 15 * time.Millisecond}, []any{r.Served(), r.Done(), r.Duration()}, i)
 		tr.Observe(ev(322_000, "n2", adminapi.KindFirstReceipt, 2)) // no producer was sending
-		require.Equal(t, 15*time.Millisecond, tr.Runs()[0].Outage())
+		require.Equal(t, 15*time.Millisecond, tr.Runs()[0].Duration())
 	}
 	tr := serving() // a transfer that led to no election
 	tr.Observe(hands)
@@ -395,7 +395,7 @@ func TestAnnouncedKillIsTheCause(t *testing.T) {
 	})
 	require.Len(t, runs, 1)
 	require.Equal(t, []string{"kill", "kill n1"}, []string{runs[0].Action, runs[0].Cause})
-	require.Equal(t, 2*time.Second, runs[0].Outage())
+	require.Equal(t, 2*time.Second, runs[0].Duration())
 }
 
 func TestDismissedFaultIsNotPartOfTheNextOutage(t *testing.T) {
@@ -411,7 +411,7 @@ func TestDismissedFaultIsNotPartOfTheNextOutage(t *testing.T) {
 	runs := tr.Runs()
 	require.Len(t, runs, 1)
 	require.Equal(t, "kill n1", runs[0].Cause)
-	require.Equal(t, 40*time.Millisecond, runs[0].Outage())
+	require.Equal(t, 40*time.Millisecond, runs[0].Duration())
 	require.True(t, runs[0].Automatic())
 }
 
@@ -424,6 +424,6 @@ func TestElectionRightAfterADismissalKeepsTheFault(t *testing.T) {
 	}
 	run := tr.Runs()[0]
 	require.Equal(t, "pause n1", run.Cause)
-	require.Equal(t, 60_041*time.Millisecond, run.Outage())
+	require.Equal(t, 60_041*time.Millisecond, run.Duration())
 	require.True(t, run.WaitedForOperator())
 }

@@ -151,7 +151,7 @@ func matchClients(runs []Run, terms []*term) [][]match {
 }
 
 // returnDeadline returns the end of a served failover's ReturnWindow.
-func (r Run) returnDeadline() time.Time { return r.Fault.Add(r.Outage() + ReturnWindow) }
+func (r Run) returnDeadline() time.Time { return r.Fault.Add(r.Duration() + ReturnWindow) }
 
 // candidatesMax limits the comparisons for one client, so that matching takes linear time.
 const candidatesMax = 64

@@ -105,9 +105,9 @@ func appendFailoverSeparators(out []line, s *data.Snapshot) []line {
 	for _, r := range s.Failovers {
 		if s.Outage(r) >= 0 {
 			out = append(out, line{
-				at:        r.Fault.Add(r.Outage()),
+				at:        r.Fault.Add(r.Duration()),
 				separator: true,
-				text:      fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Outage())),
+				text:      fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Duration())),
 			})
 		}
 	}
