@@ -76,14 +76,14 @@ func (r Run) Duration() time.Duration {
 	return -1
 }
 
-// WaitedForOperator reports whether the outage ended only after a repair, such as the restart of a
-// node. The duration of such an outage says nothing about the speed of an automatic failover.
+// WaitedForOperator reports whether the failover ended only after a repair that was passed to
+// [Tracker.Repair]. Its duration then says nothing about the speed of an automatic failover.
 func (r Run) WaitedForOperator() bool {
 	if !r.Served() {
 		return false
 	}
-	outageEnd := r.Fault.Add(r.Duration())
-	return r.Repaired.After(r.Fault) && r.Repaired.Before(outageEnd)
+	end := r.Fault.Add(r.Duration())
+	return r.Repaired.After(r.Fault) && r.Repaired.Before(end)
 }
 
 // Automatic reports whether the failover has finished without a repair.
@@ -210,12 +210,20 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 func (t *Tracker) Repair(at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recordRepair(at, 0)
+	r := t.lastRun()
+	if r == nil || r.Done() {
+		return
+	}
+	alreadyRepaired := r.Repaired.After(r.Fault)
+	if !alreadyRepaired && at.After(r.Fault) {
+		r.Repaired = at
+		t.cachedRuns = nil
+	}
 }
 
 // Dismiss records that the leader has survived the fault of the last failover, for example because it was resumed.
 // Unless an election has begun or further faults were injected, the failover becomes a false alarm. Otherwise the
-// outage of the next failover would be measured from this fault.
+// phases of the next failover would be measured from this fault.
 func (t *Tracker) Dismiss(at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -226,23 +234,6 @@ func (t *Tracker) Dismiss(at time.Time) {
 	r.Alarm = true
 	r.Repaired = at
 	t.cachedRuns = nil
-}
-
-// repairDelayMin is the time after a fault from which the return of a node counts as a repair. An
-// earlier return is part of the fault, as in a restart.
-const repairDelayMin = 2 * time.Second
-
-// recordRepair records the first repair that happens more than delay after the last fault.
-func (t *Tracker) recordRepair(at time.Time, delay time.Duration) {
-	r := t.lastRun()
-	if r == nil || r.Done() {
-		return
-	}
-	alreadyRepaired := r.Repaired.After(r.Fault)
-	if !alreadyRepaired && at.Sub(r.Fault) > delay {
-		r.Repaired = at
-		t.cachedRuns = nil
-	}
 }
 
 // Observe updates the failovers with one event of a node.
@@ -267,8 +258,6 @@ func (t *Tracker) Observe(e adminapi.Event) {
 			r.Planned = true
 			r.Detected = time.Time{}
 		}
-	case adminapi.KindStarted, adminapi.KindZKConnected:
-		t.recordRepair(e.At, repairDelayMin)
 	case adminapi.KindFollowing:
 		if !t.knowsLeader() { // learn the leader from a follower, because the leader's own events may be lost
 			t.leader = e.Fields["leader"]

@@ -347,8 +347,8 @@ func TestRunningPhase(t *testing.T) {
 }
 
 func TestWaitedForOperator(t *testing.T) {
-	started := func(ms int) func(*failover.Tracker) {
-		return func(tr *failover.Tracker) { tr.Observe(ev(ms, "n3", adminapi.KindStarted, 0)) }
+	observed := func(ms int, kind string) func(*failover.Tracker) {
+		return func(tr *failover.Tracker) { tr.Observe(ev(ms, "n3", kind, 0)) }
 	}
 	repaired := func(ms int) func(*failover.Tracker) { return func(tr *failover.Tracker) { tr.Repair(at(ms)) } }
 	for name, c := range map[string]struct {
@@ -356,10 +356,10 @@ func TestWaitedForOperator(t *testing.T) {
 		election int // start of the election, in milliseconds after the fault
 		want     bool
 	}{
-		"repair before the election":         {repaired(500), 600, true},
-		"repair after the promotion":         {repaired(500), 0, false},
-		"node returns after seconds":         {started(8000), 8100, true},
-		"node restarts as part of the fault": {started(30), 30, false},
+		"repair before the election":   {repaired(500), 600, true},
+		"repair after the promotion":   {repaired(500), 0, false},
+		"node returns after seconds":   {observed(8000, adminapi.KindStarted), 8100, false},
+		"node reconnects to ZooKeeper": {observed(8000, adminapi.KindZKConnected), 8100, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tr := serving()

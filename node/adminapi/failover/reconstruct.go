@@ -9,7 +9,7 @@ func IsRelevant(e adminapi.Event) bool {
 	switch e.Kind {
 	case adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing,
 		adminapi.KindSealed, adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing,
-		adminapi.KindFirstReceipt, adminapi.KindInSync, adminapi.KindStarted, adminapi.KindZKConnected:
+		adminapi.KindFirstReceipt, adminapi.KindInSync:
 		return true
 	}
 	return false
@@ -18,7 +18,7 @@ func IsRelevant(e adminapi.Event) bool {
 // FromEvents reconstructs failovers from the nodes' events, which must be sorted by time.
 //
 // A leader loses its events when it restarts. FromEvents then assumes that it served clients from
-// the moment a follower was in sync. Otherwise its whole epoch would count as an outage.
+// the moment a follower was in sync. Otherwise its whole epoch would count as a failover.
 func FromEvents(events []adminapi.Event) []Run {
 	type leadership struct {
 		node  string
