@@ -632,8 +632,8 @@ func (h *History) Missing() int {
 	return missing
 }
 
-// Outage returns the longest interval between two consecutive send confirmations.
-func (h *History) Outage() time.Duration {
+// LongestGap returns the longest interval between two consecutive send confirmations.
+func (h *History) LongestGap() time.Duration {
 	var confirmed []time.Duration
 	for _, m := range h.Messages {
 		for _, s := range m.Sends {

@@ -456,7 +456,7 @@ func TestOutageIsLongestConfirmationGap(t *testing.T) {
 		sent(30, history.InDoubt),
 		sent(40, history.Refused),
 	}}
-	require.Equal(t, ms(60), h.Outage())
+	require.Equal(t, ms(60), h.LongestGap())
 }
 
 // kinds counts violations by kind.

@@ -19,7 +19,7 @@ func (l *Load) Drain(ctx context.Context) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
 	if l.Rate() > 0 {
-		l.recordGap(time.Now()) // include an ongoing outage in the longest outage
+		l.recordGap(time.Now()) // include an ongoing gap in the longest gap
 	}
 	l.stopSending()
 	l.PauseConsumers(false)

@@ -44,7 +44,7 @@ func (l *Load) recordReceipt(began, at time.Time) {
 	}
 }
 
-// recordGap updates the longest outage with the period from the latest receipt to the given time.
+// recordGap updates the longest gap with the period from the latest receipt to the given time.
 func (l *Load) recordGap(at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -76,20 +76,20 @@ func (c Config) Validate() error {
 
 // Report holds the results of a torture run.
 type Report struct {
-	Seed        uint64               `json:"seed"`
-	Rounds      int                  `json:"rounds"`
-	DurationMS  int64                `json:"duration_ms"`
-	Faults      map[string]int       `json:"faults"`
-	Skipped     map[string]int       `json:"skipped,omitempty"`      // counts of faults that the cluster need not tolerate
-	NotInjected map[string]int       `json:"not_injected,omitempty"` // counts of faults that failed, or were pending at a cancellation
-	Repairs     int                  `json:"repairs"`                // number of recoveries from a storage fault or a wiped disk
-	Shared      inspect.SharedBodies `json:"shared_bodies"`          // lower bounds, counted in the committed log
-	Counts      history.Counts       `json:"counts"`
-	OutageMS    int64                `json:"outage_ms"` // longest period in which no send was confirmed
-	Refusals    map[string]int       `json:"refusals"`  // number of ERROR frames by message text
-	Problems    []string             `json:"problems,omitempty"`
-	Violations  []history.Violation  `json:"violations,omitempty"`
-	Reproduce   string               `json:"reproduce_flags,omitempty"` // command-line flags that reproduce the failed round
+	Seed         uint64               `json:"seed"`
+	Rounds       int                  `json:"rounds"`
+	DurationMS   int64                `json:"duration_ms"`
+	Faults       map[string]int       `json:"faults"`
+	Skipped      map[string]int       `json:"skipped,omitempty"`      // counts of faults that the cluster need not tolerate
+	NotInjected  map[string]int       `json:"not_injected,omitempty"` // counts of faults that failed, or were pending at a cancellation
+	Repairs      int                  `json:"repairs"`                // number of recoveries from a storage fault or a wiped disk
+	Shared       inspect.SharedBodies `json:"shared_bodies"`          // lower bounds, counted in the committed log
+	Counts       history.Counts       `json:"counts"`
+	LongestGapMS int64                `json:"longest_gap_ms"` // longest period in which no send was confirmed
+	Refusals     map[string]int       `json:"refusals"`       // number of ERROR frames by message text
+	Problems     []string             `json:"problems,omitempty"`
+	Violations   []history.Violation  `json:"violations,omitempty"`
+	Reproduce    string               `json:"reproduce_flags,omitempty"` // command-line flags that reproduce the failed round
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.
@@ -355,9 +355,9 @@ func (r *round) checkHistory() {
 		r.report.Refusals[text] += n
 	}
 	r.report.Violations = violations
-	outage := r.w.rec.h.Outage().Milliseconds()
-	r.report.OutageMS = max(r.report.OutageMS, outage)
-	r.logf("%d messages, %d violations, longest outage %d ms", counts.Messages, len(violations), outage)
+	gap := r.w.rec.h.LongestGap().Milliseconds()
+	r.report.LongestGapMS = max(r.report.LongestGapMS, gap)
+	r.logf("%d messages, %d violations, longest time without a confirmed send %d ms", counts.Messages, len(violations), gap)
 }
 
 // finishReport adds the results of the log scan to the report. After a failure, it also adds the

@@ -86,7 +86,7 @@ func benchCatchUpCommand() *cobra.Command {
 		Short: "Measure how fast a follower catches up under load",
 		Long: `Start a local cluster under full load, kill a follower, let the log grow, and
 restart the follower. Report its catch-up speed, and the producers' send rate
-before, during and after the outage. The default run writes about 5 GB per node.`,
+before, during and after its absence. A default run writes about 5 GB per node.`,
 		Example: "  baton bench catchup --bytes 500MiB\n" +
 			"  baton bench catchup --producers 16 --window 1 --consume",
 		RunE: func(cmd *cobra.Command, _ []string) error {

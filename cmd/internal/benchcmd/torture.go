@@ -183,7 +183,7 @@ func printTortureStatistics(w io.Writer, r torture.Report) {
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
 	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
 	fmt.Fprintf(w, "shared bodies: %v\n", r.Shared)
-	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
+	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.LongestGapMS)
 	printCounts(w, "faults", r.Faults)
 	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
 	printCounts(w, "faults that were not injected", r.NotInjected)
