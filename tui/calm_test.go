@@ -33,6 +33,7 @@ func underLoad(s *data.Snapshot, behind uint64) *data.Snapshot {
 func TestHealthyClusterHasNoTroubleColors(t *testing.T) {
 	afterFailovers := tuitest.MustState("healthy")
 	afterFailovers.Failovers = tuitest.MustState("two-failovers").Failovers
+	afterFailovers.Outages = tuitest.MustState("two-failovers").Outages
 	afterFailovers.History = afterFailovers.History[len(afterFailovers.History)-1:] // the timeline marks a failover in red
 	afterFailovers.Derive()
 	for state, snap := range map[string]*data.Snapshot{

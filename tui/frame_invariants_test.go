@@ -20,6 +20,7 @@ import (
 // invariants are checked by TestFramesOfRandomFaults. They read the text of the screens.
 var invariants = []invariant{
 	{"an outage has one duration", checkOutageDurations},
+	{"the duration of an outage changes little after its end", checkFinalOutages},
 	{"no send is confirmed during an outage", checkOutageAgainstCounts},
 	{"a problem is as old as its fault", checkProblemAges},
 	{"a node has applied and stored at most what it has received", checkOwnPositions},
@@ -29,7 +30,7 @@ var invariants = []invariant{
 	{"the lag is the distance to the leader", checkLagBytes},
 	{"the diagram agrees with the rules and with its caption", checkDiagram},
 	{"no column of the timeline has two serving leaders", checkOneLeaderPerColumn},
-	{"the newest failover shows its duration", checkNewestFailoverIsLabeled},
+	{"the newest outage shows its duration", checkNewestOutageIsLabeled},
 }
 
 // Numbers of the screens.
@@ -49,93 +50,80 @@ const (
 
 // lastOutagePatterns find the duration of the last outage, by screen.
 var lastOutagePatterns = map[int][]*regexp.Regexp{
-	overviewScreen: {
-		regexp.MustCompile(`\+` + durationPattern + ` +Sends are confirmed again`),
-	},
+	overviewScreen: {},
 	failoversScreen: {
-		regexp.MustCompile(durationPattern + ` outage`),
-		regexp.MustCompile(`service restored after ` + durationPattern),
+		regexp.MustCompile(durationPattern + ` outage:`),
 	},
 }
 
 var (
-	// loggedOutage finds the number of a failover and the duration of its outage on the log screen.
-	loggedOutage = regexp.MustCompile(`failover #(\d+) .* complete, ` + durationPattern)
+	// loggedOutage finds the duration of an outage on the log screen.
+	loggedOutage = regexp.MustCompile(durationPattern + ` outage ended`)
 	epochRow     = regexp.MustCompile(`(?m)^│ +(\d+) +n\d +\d\d:\d\d:\d\d +\S+ +([^│]*?) *` + durationPattern + `? │`)
 	causeRow     = regexp.MustCompile(`│ (\S+) +n=1 +` + durationPattern + ` │`)
 )
 
 func checkDiagram(f *frame) (compared int, err error) { return 1, diagramtest.Check(f.snap) }
 
-// finalFailover returns the failover that ended an epoch, as it is at the end of the run.
-func (r *recordedRun) finalFailover(epoch uint64) (run failover.Run, ok bool) {
-	runs := r.last().Failovers
-	i := slices.IndexFunc(runs, func(run failover.Run) bool { return run.EpochBefore == epoch && run.Served() })
-	if i < 0 {
-		return run, false
+// checkFinalOutages compares each outage that has ended with its value at the end of the run. The record of a further
+// node can correct a duration within the tolerance that the manual states.
+func checkFinalOutages(f *frame) (compared int, err error) {
+	const tolerance = 500 * time.Millisecond
+	final := f.run.last().Outages
+	for i, o := range f.snap.Outages {
+		if o.Ongoing || o.Accuracy != failover.Exact {
+			continue
+		}
+		compared++
+		if i >= len(final) || (final[i].Duration-o.Duration).Abs() > tolerance || o.End().After(f.snap.At.Add(tolerance)) {
+			return compared, fmt.Errorf("the outage is %+v, but the run ends with %+v", o, final)
+		}
 	}
-	return runs[i], true
+	return compared, nil
 }
 
-// checkOutageDurations compares each duration of an outage with its value at the end of the run.
+// checkOutageDurations compares each duration of an outage on the screens with the list in the snapshot.
 func checkOutageDurations(f *frame) (compared int, err error) {
-	compare := func(screen int, shown string, epoch uint64) {
+	compare := func(screen int, shown string, isMeant func(failover.Outage) bool) {
 		compared++
-		run, ok := f.run.finalFailover(epoch)
-		want := ""
-		if ok {
-			want = textfmt.Duration(run.Duration())
-		}
-		if shown != want && err == nil {
-			err = fmt.Errorf("the outage after epoch %d is %q, but the screen shows %q:\n%s", epoch, want, shown, f.screen(screen))
+		agrees := func(o failover.Outage) bool { return isMeant(o) && textfmt.Duration(o.Duration) == shown }
+		if !slices.ContainsFunc(f.snap.Outages, agrees) && err == nil {
+			err = fmt.Errorf("the outages are %+v, but the screen shows %q:\n%s", f.snap.Outages, shown, f.screen(screen))
 		}
 	}
 	for _, row := range epochRow.FindAllStringSubmatch(f.screen(electionScreen), -1) {
 		if row[3] != "" {
-			compare(electionScreen, row[3], parseNumber(row[1]))
+			compare(electionScreen, row[3], func(o failover.Outage) bool { return o.HasElection() && o.EpochBefore == parseNumber(row[1]) })
 		}
 	}
-
-	runs := slices.DeleteFunc(slices.Clone(f.snap.Failovers), failover.Run.FalseAlarm)
 	for _, m := range loggedOutage.FindAllStringSubmatch(f.screen(logsScreen), -1) {
-		i := slices.IndexFunc(runs, func(r failover.Run) bool { return strconv.Itoa(r.ID) == m[1] })
-		compare(logsScreen, m[2], runs[i].EpochBefore)
-	}
-	if len(runs) == 0 {
-		return compared, err
+		compare(logsScreen, m[1], func(o failover.Outage) bool { return !o.Ongoing })
 	}
 	for screen, patterns := range lastOutagePatterns {
 		for _, pattern := range patterns {
 			if m := pattern.FindStringSubmatch(f.screen(screen)); m != nil {
-				compare(screen, m[1], runs[len(runs)-1].EpochBefore)
+				compare(screen, m[1], func(o failover.Outage) bool { return o == *f.snap.LastOutage() })
 			}
 		}
 	}
 	for _, row := range causeRow.FindAllStringSubmatch(f.screen(failoversScreen), -1) {
-		i := slices.IndexFunc(runs, func(r failover.Run) bool { return r.Action == row[1] && !r.WaitedForOperator() })
-		if i >= 0 {
-			compare(failoversScreen, row[2], runs[i].EpochBefore)
-		}
+		compare(failoversScreen, row[2], func(o failover.Outage) bool { return strings.HasPrefix(o.Cause, row[1]) })
 	}
 	return compared, err
 }
 
 // checkOutageAgainstCounts checks that the count of confirmed sends stands still while the last outage is said to last.
 func checkOutageAgainstCounts(f *frame) (compared int, err error) {
-	r := f.snap.LastFailover()
-	if r == nil || !r.Done() {
+	o := f.snap.LastOutage()
+	if o == nil {
 		return 0, nil
 	}
-	// A leader that hands over confirms sends until its successor is ready.
-	if r.Planned {
-		return 0, nil
-	}
-	// A fault takes effect after its recorded time, and a snapshot reads the counts before it reads the clock.
+	// An outage starts at the last sign of service, and a snapshot reads the counts before it reads the clock.
 	const margin = 500 * time.Millisecond
 	var counts []uint64
 	for _, s := range f.run.frames {
-		elapsed := s.At.Sub(r.Fault)
-		if elapsed > margin && elapsed < r.Duration()-margin {
+		elapsed := s.At.Sub(o.Start)
+		if elapsed > margin && elapsed < o.Elapsed(f.snap.At)-margin {
 			counts = append(counts, s.Ledger.Confirmed)
 		}
 	}
@@ -186,15 +174,12 @@ func checkReports(t *testing.T, run *recordedRun) {
 	t.Helper()
 	last := run.last()
 	text := report.New(last, run.recording.Events(), run.recording.Start()).Text()
-	for _, r := range last.Failovers {
-		if !r.Done() {
-			continue
-		}
-		outage := regexp.QuoteMeta(textfmt.Duration(r.Duration()))
-		assert.Regexp(t, fmt.Sprintf(`Failover %d: .* %s`, r.ID, outage), text)
+	for _, o := range last.Outages {
+		want := o.Cause + ": " + o.Label(last.At)
+		assert.Contains(t, text, want)
 		if run.output != "" {
 			unwrapped := strings.Join(strings.Fields(run.output), " ")
-			assert.Regexp(t, `Result of `+regexp.QuoteMeta(r.Cause)+`: [a-z ]*`+outage, unwrapped)
+			assert.Contains(t, unwrapped, want)
 		}
 	}
 }

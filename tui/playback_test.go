@@ -19,17 +19,17 @@ import (
 // modelAfterFailover returns a console that received snapshots before and after n1 was killed.
 func modelAfterFailover(t *testing.T, th style.Theme) *Model {
 	before := tuitest.Healthy()
-	after := tuitest.TwoFailovers()
+	after := tuitest.MustState("two-failovers")
 	r := after.Failovers[1]
 	before.At = r.Fault.Add(-200 * time.Millisecond)
 	before.Failovers = after.Failovers[:1]
 	before.Events, before.EventsTotal = after.Events[:1], 1
 	before.Derive()
-	after.Derive()
 	heard := *after
 	heard.At = r.FirstReceipt.Add(300 * time.Millisecond)
 	m := startModel(Config{Launched: true, Theme: th}, before, 140, 40, "A")
-	require.Contains(t, m.View(), "this console has no data from that failover", "n3 was killed long before this console began")
+	require.Contains(t, m.View(), "did not observe", "n3 was killed long before this console began")
+	press(m, "esc")
 	m.Update(snapshotMsg{&heard, time.Time{}})
 	m.Update(snapshotMsg{after, time.Time{}})
 	return m
@@ -84,7 +84,11 @@ func duringSecondFailover() *data.Snapshot {
 
 func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
 	done := tuitest.MustState("two-failovers")
-	m := startModel(Config{Launched: true, Theme: plain()}, duringSecondFailover(), 80, 24, "A")
+	before := tuitest.MustState("healthy")
+	before.At = done.LastFailover().Fault.Add(-200 * time.Millisecond)
+	m := startModel(Config{Launched: true, Theme: plain()}, before, 80, 24)
+	m.Update(snapshotMsg{duringSecondFailover(), time.Time{}})
+	press(m, "A")
 	require.False(t, m.playback.Replaying())
 	m.Update(snapshotMsg{done, time.Time{}})
 	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
@@ -92,7 +96,7 @@ func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
 
 func TestReplayAfterHistoryEviction(t *testing.T) {
 	m := startModel(Config{Launched: true, Theme: plain()}, nil, 80, 24)
-	begin := tuitest.TwoFailovers()
+	begin := tuitest.MustState("two-failovers")
 	r := begin.Failovers[1]
 	for i := range 1500 {
 		s := *begin
@@ -109,32 +113,6 @@ func TestReplayAfterHistoryEviction(t *testing.T) {
 	press(m, "A")
 	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
 	require.True(t, m.ctx.Snap.At.Before(r.Fault))
-}
-
-// A console that starts after a failover reconstructs it from the nodes' events.
-func TestReplayOfFailoverBeforeStartup(t *testing.T) {
-	late := tuitest.TwoFailovers()
-	late.Launched, late.Processes = false, nil
-	late.Derive()
-	m := startModel(Config{Theme: plain()}, late, 140, 40, "A")
-	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
-	at := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	leaders := []string{m.ctx.Snap.Leader}
-	states := map[string]bool{}
-	for range 400 {
-		at = at.Add(40 * time.Millisecond)
-		m.Update(playback.FrameMsg{At: at, Generation: 1})
-		if l := m.ctx.Snap.Leader; l != leaders[len(leaders)-1] {
-			leaders = append(leaders, l)
-		}
-		for _, n := range m.ctx.Snap.Nodes {
-			states[n.ID+" "+n.State.Label()] = true
-		}
-	}
-	require.Equal(t, []string{"n1", "", "n2"}, leaders)
-	for _, state := range []string{"n1 LEADER", "n1 NO ANSWER", "n2 FOLLOWER", "n2 VOTED", "n2 ELECTED", "n2 LEADER", "n3 VOTED"} {
-		require.Contains(t, states, state)
-	}
 }
 
 func TestViewerFollowsThePresentersReplay(t *testing.T) {

@@ -73,15 +73,15 @@ func checkOneLeaderPerColumn(f *frame) (compared int, err error) {
 	return compared, nil
 }
 
-func checkNewestFailoverIsLabeled(f *frame) (compared int, err error) {
-	run := f.snap.LastFailover()
-	if run == nil || f.snap.Outage(*run) < 0 {
+func checkNewestOutageIsLabeled(f *frame) (compared int, err error) {
+	o := f.snap.LastOutage()
+	if o == nil || o.Ongoing || o.DurationUnknown() {
 		return 0, nil
 	}
 	for _, rows := range f.timelineViews() {
 		compared++
-		if !strings.Contains(rows[0], " "+textfmt.Duration(run.Duration())+" ") {
-			return compared, fmt.Errorf("the outage lasted %v:\n%s", run.Duration(), strings.Join(rows, "\n"))
+		if !strings.Contains(rows[0], " "+textfmt.Duration(o.Duration)+" ") {
+			return compared, fmt.Errorf("the outage lasted %v:\n%s", o.Duration, strings.Join(rows, "\n"))
 		}
 	}
 	return compared, nil

@@ -70,7 +70,7 @@ func TestLessonRunsOnItsOwnCluster(t *testing.T) {
 	c.until("let the producer send A")
 	require.NoError(t, c.cmd.Process.Signal(syscall.SIGTERM))
 	require.Equal(t, 128+int(syscall.SIGTERM), c.waitExit())
-	require.Contains(t, c.output(), "failover 1 (kill n")
+	require.Regexp(t, `kill n\d: .* outage, leader n\d to n\d`, c.output())
 	requireNoOwnCluster()
 
 	report := baton(t, "", "recording", "report", recording).stdout

@@ -69,6 +69,7 @@ type Cluster struct {
 	topology      atomic.Pointer[topology]
 	log           eventLog
 	tracker       failover.Tracker
+	outages       failover.OutageHistory
 	load          atomic.Pointer[load.Load]
 	loadRestarted atomic.Bool
 

@@ -134,9 +134,11 @@ func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	generation := m.proc.Status().Generation
+	requested := time.Now()
 	s, err := m.api.Status(ctx)
 	if err == nil {
 		m.proc.MarkReady(generation)
+		c.outages.Observe(&s, requested, time.Now(), func() ([]adminapi.ServicePeriod, error) { return m.api.ServicePeriods(ctx) })
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,6 +226,13 @@ func (c *Cluster) EventAdded() <-chan struct{} { return c.log.nextAdded() }
 
 // Tracker returns the failover tracker. Callers report producer receipts with its Receipt method.
 func (c *Cluster) Tracker() *failover.Tracker { return &c.tracker }
+
+// Outages returns the outages that have ended, oldest first. The causes name the injected faults.
+func (c *Cluster) Outages() []failover.Outage {
+	ended, _ := c.outages.Outages()
+	failover.NameFaults(ended, c.tracker.Runs())
+	return ended
+}
 
 // DataDir returns the directory that holds the data directories and log files of all processes.
 func (c *Cluster) DataDir() string { return c.dir.path }

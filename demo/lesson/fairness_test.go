@@ -79,28 +79,17 @@ func TestPowerOnExplainsWhatDecided(t *testing.T) {
 	assert.NotContains(t, tie, "longest")
 }
 
-// Faults that the leader has survived can leave a failover open, which the lesson's fault then completes.
-func TestOutageIsMeasuredFromTheAction(t *testing.T) {
-	s := observe(lesson.State{Leader: "n2", Epoch: 2})
-	at := s.AtAction.At
-	s.Now.Runs = []failover.Run{{Epoch: 2, Fault: at.Add(-time.Hour), FirstReceipt: at.Add(2 * time.Second)}}
-	run, found := s.LastFailover()
-	require.True(t, found)
-	assert.Equal(t, 2*time.Second, run.Duration())
-}
-
-// The outage ends at the promotion until a producer reports its first receipt. The console and the report show
-// only the final duration.
-func TestExplanationWaitsForTheFinalOutage(t *testing.T) {
+func TestExplanationStatesTheRecordedOutage(t *testing.T) {
 	for name, title := range map[string]string{"transfer": "Transfer leadership", "fencing": "Pause the leader"} {
 		step := stepsOf(t, name)[title]
 		s := observe(lesson.State{Leader: "n2", Epoch: 2})
 		at := s.AtAction.At
 		s.Now.Runs = []failover.Run{{Epoch: 2, Fault: at, Promoted: at.Add(time.Second), FirstReceipt: at.Add(2 * time.Second)}}
+		s.Now.Outages = []failover.Outage{{EpochBefore: 1, Epoch: 2, Duration: 1100 * time.Millisecond}}
 		confirmed := step.Checks[1]
 		require.False(t, confirmed.Holds(s), "only the leader has reported the receipt")
 		s.Now.Runs[0].Heard = true
 		require.True(t, confirmed.Holds(s))
-		assert.Contains(t, step.Explain(s), "2.00 s")
+		assert.Contains(t, step.Explain(s), "1.10 s")
 	}
 }

@@ -121,6 +121,7 @@ type State struct {
 	Healthy   bool // the cluster has a serving leader, and all nodes without a fault are in sync
 	AllInSync bool // the cluster is healthy, and no node is down, paused or partitioned
 	Runs      []failover.Run
+	Outages   []failover.Outage // the outages that have ended, oldest first
 	Messages  ledger.Summary
 	Events    []adminapi.Event // recent events, with Seq renumbered in arrival order
 	ZKDown    bool
@@ -240,22 +241,6 @@ func (s *Observation) HasEvent(kind, node string) bool {
 	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
 		return e.Kind == kind && (node == "" || e.Node == node)
 	})
-}
-
-// LastFailover returns the latest failover to an epoch after the action, and reports whether
-// there is one. If an earlier fault has opened that failover, the result begins at the action.
-func (s *Observation) LastFailover() (failover.Run, bool) {
-	for i := len(s.Now.Runs) - 1; i >= 0; i-- {
-		r := s.Now.Runs[i]
-		if r.Epoch <= s.AtAction.Epoch {
-			continue
-		}
-		if r.Fault.Before(s.AtAction.At) {
-			r.Fault = s.AtAction.At
-		}
-		return r, true
-	}
-	return failover.Run{}, false
 }
 
 // Elapsed returns the time since the action, or 0 before the action.

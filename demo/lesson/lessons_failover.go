@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"baton/node/adminapi"
-	"baton/node/pkg/textfmt"
 	"baton/repl/election"
 )
 
@@ -82,10 +81,10 @@ func transferStep() Step {
 		},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("Producers waited %s while they reconnected. "+
+			return fmt.Sprintf("No leader served for %s, and producers reconnected. "+
 				"The red line marks that outage, and the green bar has moved to %s. "+
 				"Every election starts a new epoch, so %s leads epoch %d.",
-				textfmt.Duration(outageDuration(s)), s.Now.Leader, s.Now.Leader, s.Now.Epoch)
+				outageDuration(s), s.Now.Leader, s.Now.Leader, s.Now.Epoch)
 		},
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"baton/node/adminapi"
-	"baton/node/pkg/textfmt"
 )
 
 func fencingLesson() Lesson {
@@ -56,7 +55,7 @@ func pauseLeaderStep() Step {
 			return fmt.Sprintf("The outage lasted %s. "+
 				"No connection was closed, so the followers had to wait for a timeout. "+
 				"This is why a freeze takes longer to detect than a crash.",
-				textfmt.Duration(outageDuration(s)))
+				outageDuration(s))
 		},
 	}
 }

@@ -184,21 +184,23 @@ func describeUnrelatedElection(s *Observation) string {
 	return " An unrelated election also took place, as can happen on a busy machine."
 }
 
-// outageDuration returns the time from the fault to the first receipt that a producer has reported, or -1 until
-// then. Only that duration is final, and equal to the one in the console and in the report.
-func outageDuration(s *Observation) time.Duration {
-	run, found := s.LastFailover()
-	if !found || !run.Heard {
-		return -1
+// outageDuration formats the duration of the outage that the latest election after the action has ended. It returns ""
+// until a producer has a receipt from the new leader.
+func outageDuration(s *Observation) string {
+	for _, o := range slices.Backward(s.Now.Outages) {
+		run := o.FindRun(s.Now.Runs)
+		if o.Epoch > s.AtAction.Epoch && run != nil && run.Heard {
+			return o.ElapsedText(s.Now.At)
+		}
 	}
-	return run.Duration()
+	return ""
 }
 
 // failoverComplete checks that a producer has received a receipt from the new leader.
 func failoverComplete() Check {
 	return Check{
 		Text:  "the new leader has confirmed a send",
-		Holds: func(s *Observation) bool { return outageDuration(s) >= 0 },
+		Holds: func(s *Observation) bool { return outageDuration(s) != "" },
 	}
 }
 

@@ -1,6 +1,7 @@
 package runreport
 
 import (
+	"cmp"
 	"time"
 
 	"baton/node/adminapi/failover"
@@ -18,7 +19,7 @@ func NewFailover(run failover.Run) Failover {
 		LeaderAfter:       run.LeaderAfter,
 		EpochBefore:       run.EpochBefore,
 		Epoch:             run.Epoch,
-		Outcome:           Outcome(run),
+		Outcome:           describeElection(run),
 		WaitedForOperator: run.WaitedForOperator(),
 		Clients:           run.Clients,
 	}
@@ -47,22 +48,19 @@ func convertPhases(run failover.Run) []Phase {
 	return phases
 }
 
-// Unfinished is the outcome of a failover whose outage lasts.
-const Unfinished = "not finished"
-
-// Outcome describes how long the outage lasted and how it ended.
-func Outcome(run failover.Run) string {
-	outage := textfmt.Duration(run.Duration())
-	endsWithReceipt := run.Heard || run.Promoted.IsZero() // otherwise Run.Duration ends with the promotion
-	switch {
-	case !run.Served():
-		return Unfinished
-	case run.WaitedForOperator():
-		return outage + " outage; waited for an operator"
-	case !run.Done():
-		return "service restored after " + outage + "; no sends yet"
-	case endsWithReceipt:
-		return outage + " outage for clients"
+// describeElection states the time from the first suspicion, or else from the start of the run, to the promotion.
+func describeElection(run failover.Run) string {
+	if !run.Served() {
+		return "not finished"
 	}
-	return "service restored after " + outage
+	if run.Action == failover.ActionElection {
+		return "start not observed"
+	}
+	name := "election"
+	if run.Planned { // includes the time in which the old leader still serves
+		name = "transfer"
+	}
+	start := cmp.Or(run.Detected, run.Fault)
+	end := cmp.Or(run.Promoted, run.FirstReceipt)
+	return name + " took " + textfmt.Duration(max(0, end.Sub(start)))
 }

@@ -34,15 +34,16 @@ func (r Report) Text() string {
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Text())
 	}
+	b.WriteString(OutagesText(r.Outages))
 	b.WriteString(FailoversText(r.Failovers))
-	r.writeOutages(&b)
+	r.writeComparison(&b)
 	r.writeActions(&b)
 	r.writeNodes(&b)
 	return b.String()
 }
 
-// writeOutages writes the table of outages by action as plain text, if there are any.
-func (r Report) writeOutages(b *strings.Builder) {
+// writeComparison writes the table of outages by action as plain text, if there are any.
+func (r Report) writeComparison(b *strings.Builder) {
 	if len(r.Compared) == 0 {
 		return
 	}
@@ -143,7 +144,7 @@ func (f Failover) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  at %s\n", f.Title(), f.At.Format("15:04:05.000"))
 	const row = "  %-14s %12s %15s\n"
-	fmt.Fprintf(&b, row, "phase", "duration", "since fault")
+	fmt.Fprintf(&b, row, "phase", "duration", "elapsed")
 	for _, p := range f.Phases {
 		fmt.Fprintf(&b, row, p.Name, msText("+", p.DurationMS), msText("", p.AtMS))
 		writeWrapped(&b, "      ", p.Why)
@@ -169,12 +170,13 @@ func (r Report) Markdown() string {
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())
 	}
+	r.writeOutagesMarkdown(&b)
 	for _, f := range r.Failovers {
 		b.WriteString("\n" + f.Markdown())
 	}
 	b.WriteString(clientLegend(r.Failovers))
 
-	r.writeOutagesMarkdown(&b)
+	r.writeComparisonMarkdown(&b)
 	r.writeActionsMarkdown(&b)
 	r.writeNodesMarkdown(&b)
 	return b.String()
@@ -192,8 +194,8 @@ func (r Report) writeMessagesMarkdown(b *strings.Builder) {
 		m.Sent, m.Confirmed, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
 
-// writeOutagesMarkdown writes the table of outages by action, if there are any.
-func (r Report) writeOutagesMarkdown(b *strings.Builder) {
+// writeComparisonMarkdown writes the table of outages by action, if there are any.
+func (r Report) writeComparisonMarkdown(b *strings.Builder) {
 	if len(r.Compared) == 0 {
 		return
 	}
@@ -229,7 +231,7 @@ func (r Report) writeNodesMarkdown(b *strings.Builder) {
 // Markdown renders the failover as Markdown.
 func (f Failover) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## %s\n\n| phase | duration | since fault | explanation |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
+	fmt.Fprintf(&b, "## %s\n\n| phase | duration | elapsed | explanation |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
 	for _, p := range f.Phases {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("+", p.DurationMS), msText("", p.AtMS), escapeMarkdown(p.Why))
 	}

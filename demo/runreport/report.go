@@ -1,5 +1,5 @@
 // Package runreport defines the report of a run and renders it as text, Markdown and JSON. A report
-// has the phases of each failover, the message counts, the actions and the final node states. A
+// has the outages, the phases of each failover, the message counts, the actions and the final node states. A
 // headless demo, the console and a recording all use this report.
 package runreport
 
@@ -24,6 +24,7 @@ type Report struct {
 	*Verification // nil unless the run was a headless demo
 
 	Lessons   []Lesson      `json:"lessons,omitempty"`
+	Outages   []Outage      `json:"outages"` // includes those before From that the nodes have recorded
 	Failovers []Failover    `json:"failovers"`
 	CatchUps  []CatchUp     `json:"catch_ups"`
 	Compared  []ActionStats `json:"compared"` // failover statistics by action
@@ -53,13 +54,13 @@ type Failover struct {
 	LeaderAfter  string        `json:"leader_after"`
 	EpochBefore  uint64        `json:"epoch_before"`
 	Epoch        uint64        `json:"epoch"`
-	TotalMS      *float64      `json:"total_ms,omitempty"` // outage duration, measured from the fault
-	Outcome      string        `json:"outcome"`            // human-readable result
+	TotalMS      *float64      `json:"total_ms,omitempty"` // duration of the phases; see [failover.Run.Duration]
+	Outcome      string        `json:"outcome"`            // human-readable duration of the election
 	Phases       []Phase       `json:"phases"`
 	Candidates   []Ballot      `json:"candidates,omitempty"`
 	Rule         election.Rule `json:"rule,omitempty"`
 	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
-	// WaitedForOperator is true if the outage ended only after a repair, such as a node restart.
+	// WaitedForOperator is true if the failover of a demo ended only after a repair, such as a node restart.
 	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
 	// Clients is nil if the console had no client list.
 	Clients *failover.Impact `json:"clients,omitempty"`
@@ -97,7 +98,7 @@ type Phase struct {
 	Why        string   `json:"reason,omitempty"`
 }
 
-// ActionStats summarizes the outage durations of all failovers that one action caused.
+// ActionStats summarizes the outage durations of the automatic failovers that one action caused.
 type ActionStats struct {
 	Action   string  `json:"action"`
 	Runs     int     `json:"runs"`

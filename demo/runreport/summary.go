@@ -19,14 +19,14 @@ const (
 	barWidth = 20
 )
 
-// timelineEntry is an action, a failover or a catch-up. Its text is a title line and indented details.
+// timelineEntry is an action, a failover, an outage or a catch-up. Its text is a title line and indented details.
 type timelineEntry struct {
 	at   time.Time
 	text string
 }
 
 // Summary renders the report of a headless demo as plain text: the verdict, a timeline of the
-// actions, failovers and catch-ups, the message counts, and the final node states. One failover and
+// actions, failovers, outages and catch-ups, the message counts, and the final node states. One failover and
 // one catch-up fit in about 25 lines. The report must have a Verification.
 func (r Report) Summary() string {
 	var b strings.Builder
@@ -58,11 +58,27 @@ func (r Report) timeline() []timelineEntry {
 	for _, f := range r.Failovers {
 		entries = append(entries, timelineEntry{f.electedAt(), f.summary(len(r.Nodes))})
 	}
+	for _, o := range r.Outages {
+		if o.At.After(r.From) {
+			entries = append(entries, o.timelineEntry())
+		}
+	}
 	for _, c := range r.CatchUps {
 		entries = append(entries, timelineEntry{c.At, c.summary()})
 	}
 	slices.SortStableFunc(entries, func(a, b timelineEntry) int { return a.at.Compare(b.at) })
 	return entries
+}
+
+// timelineEntry returns an entry at the end of the outage, so that it follows the fault and the election.
+func (o Outage) timelineEntry() timelineEntry {
+	end := o.At
+	if o.DurationMS != nil {
+		end = end.Add(time.Duration(*o.DurationMS * float64(time.Millisecond)))
+	}
+	var b strings.Builder
+	writeWrapped(&b, entryIndent, o.Summary)
+	return timelineEntry{end, strings.TrimPrefix(b.String(), entryIndent)}
 }
 
 // electedAt returns the time of the election, or the time of the fault if there was no election.
@@ -88,7 +104,6 @@ func (f Failover) summary(nodes int) string {
 	if f.Rule != "" {
 		writeWrapped(&b, entryIndent, fmt.Sprintf("%s won because %s.", f.LeaderAfter, f.Rule.Explain()))
 	}
-	writeWrapped(&b, entryIndent, "Result of "+f.Cause+": "+f.Outcome+".")
 	if f.WaitedForOperator && nodes < 3 {
 		writeWrapped(&b, entryIndent, "A cluster needs three nodes to keep a majority when one fails.")
 	}

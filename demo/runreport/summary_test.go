@@ -25,7 +25,6 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 			At:          start.Add(3 * time.Second),
 			LeaderAfter: "n3",
 			Epoch:       3,
-			Outcome:     "125 ms outage for clients",
 			Phases:      []Phase{{Name: "elected", AtMS: new(100.0)}},
 			Rule:        election.RuleLongestLog,
 			Candidates: []Ballot{
@@ -35,6 +34,10 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 				{Node: "n5", LastEpoch: 2, Position: 4100, Uncounted: true},
 			},
 		}},
+		Outages: []Outage{
+			{At: start.Add(-time.Hour), Summary: "an outage before the run"},
+			{At: start.Add(3 * time.Second), DurationMS: new(125.0), Summary: "kill n1: 125 ms outage"},
+		},
 		CatchUps: []CatchUp{{
 			Node:       "n1",
 			Leader:     "n3",
@@ -54,8 +57,8 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
            n4  ####################  log ends at 5000  older epoch
            n5  ################....  log ends at 4100  sealed too late
          n3 won because it has the longest log.
-         Result of kill n1: 125 ms outage for clients.
 
+   3.1s  kill n1: 125 ms outage
    6.0s  start n1
    6.2s  Catch-up: n1 rejoins as a follower of n3
            n1  #########...........  log ends at 4000  4.0 KiB behind

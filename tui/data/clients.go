@@ -17,7 +17,8 @@ const clientsRetry = time.Second
 // clientCursor is a poller's position in its node's client list.
 type clientCursor struct {
 	epoch, revision uint64
-	due             time.Time // earliest time for the next request
+	due             time.Time     // earliest time for the next request
+	clockOffset     time.Duration // of the leader; constant in an epoch, because a connection is identified by its start
 }
 
 // pollClients updates the client history from the leader with the given status. It requests the changes only
@@ -45,10 +46,17 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 		}
 		changes = Sanitized(fetched)
 	}
+	for i := range changes.Connections { // the failovers are on the console's clock
+		c := &changes.Connections[i]
+		c.Since = c.Since.Add(-cursor.clockOffset)
+		if !c.Closed.IsZero() {
+			c.Closed = c.Closed.Add(-cursor.clockOffset)
+		}
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.clients.Observe(st.Now, changes)
+	s.mu.clients.Observe(st.Now.Add(-cursor.clockOffset), changes)
 }
 
 // advanceClients fetches the connection changes, moves the cursor past them, and sets the earliest time of the
@@ -72,7 +80,7 @@ func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi
 	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
 	defer cancel()
 	if st.Epoch != p.clients.epoch {
-		p.clients = clientCursor{epoch: st.Epoch}
+		p.clients = clientCursor{epoch: st.Epoch, clockOffset: p.source.outages.ClockOffset(st.Node)}
 	}
 	return p.client.ConnectionChanges(ctx, p.clients.revision)
 }

@@ -500,16 +500,6 @@ func (s *Snapshot) ActiveFailover() *failover.Run {
 	return run
 }
 
-// Outage returns the duration of the outage of a failover, or -1 until that duration is final. Screens use it
-// instead of [failover.Run.Duration], which first ends at the promotion, and then at the first receipt.
-func (s *Snapshot) Outage(run failover.Run) time.Duration {
-	active := s.ActiveFailover()
-	if active != nil && active.ID == run.ID {
-		return -1
-	}
-	return run.Duration()
-}
-
 // servesDespite reports whether a leader serves clients although run has not recorded a promotion. Either the
 // new leader is unreachable for the console, or the old leader was never replaced.
 func (s *Snapshot) servesDespite(run *failover.Run) bool {

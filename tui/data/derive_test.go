@@ -78,18 +78,6 @@ func TestElectionAfterAnAlarmIsTimedFromTheFault(t *testing.T) {
 	require.Contains(t, s.Problems[0].Cause, "no leader for 3s")
 }
 
-func TestOutageHasNoDurationBeforeTheFirstReceipt(t *testing.T) {
-	s := tuitest.FailedOver()
-	run := s.LastFailover()
-	require.Equal(t, 93*time.Millisecond, s.Outage(*run))
-	run.Heard = false
-	require.Negative(t, s.Outage(*run), "only the leader has reported the receipt")
-	run.FirstReceipt = time.Time{}
-	require.Negative(t, s.Outage(*run))
-	s.Ledger = data.Ledger{}
-	require.Equal(t, 66*time.Millisecond, s.Outage(*run), "without producers, the outage ends with the promotion")
-}
-
 func TestLogOfAFollowerThatWasPolledLater(t *testing.T) {
 	s := tuitest.MustState("healthy")
 	want := s.LeaderNode().Log

@@ -10,18 +10,18 @@ import (
 
 	"baton/demo/runreport"
 	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/repl/election"
 	"baton/tui/component"
 )
 
 // Epoch describes one leader's term.
 type Epoch struct {
-	Number  uint64
-	Leader  string
-	From    time.Time // time at which the leader started serving
-	To      time.Time // end time; zero for the current epoch
-	EndedBy string
-	Outage  time.Duration // duration of the outage that ended this epoch; -1 if it is unknown or not over
+	Number uint64
+	Leader string
+	From   time.Time        // time at which the leader started serving
+	To     time.Time        // end time; zero for the current epoch
+	Outage *failover.Outage // the outage that ended this epoch; nil if it is unknown
 }
 
 // Epochs returns the observed epochs, newest first.
@@ -30,7 +30,7 @@ func (s *Snapshot) Epochs() []Epoch {
 	for i := range epochs {
 		e := &epochs[i]
 		s.setEnd(e)
-		if i+1 < len(epochs) && e.To.IsZero() { // without a known failover, it ends when the next epoch starts
+		if i+1 < len(epochs) && e.To.IsZero() { // without a known outage, it ends when the next epoch starts
 			e.To = epochs[i+1].From
 		}
 	}
@@ -38,14 +38,14 @@ func (s *Snapshot) Epochs() []Epoch {
 	return epochs
 }
 
-// collectEpochs returns the number, leader and start of each observed epoch, oldest first. The failovers supply
+// collectEpochs returns the number, leader and start of each observed epoch, oldest first. The outages supply
 // the epochs whose events were lost when their leader restarted.
 func (s *Snapshot) collectEpochs() []Epoch {
 	var epochs []Epoch
 	addOnce := func(number uint64, leader string, from time.Time) {
 		listed := slices.ContainsFunc(epochs, func(e Epoch) bool { return e.Number == number })
 		if !listed {
-			epochs = append(epochs, Epoch{Number: number, Leader: leader, From: from, Outage: -1})
+			epochs = append(epochs, Epoch{Number: number, Leader: leader, From: from})
 		}
 	}
 	for i := range s.Events {
@@ -53,23 +53,23 @@ func (s *Snapshot) collectEpochs() []Epoch {
 			addOnce(e.Epoch, e.Node, e.At)
 		}
 	}
-	for _, run := range s.Failovers {
-		isPast := run.Epoch > 0 && run.Epoch < s.Epoch
-		if isPast && !run.Promoted.IsZero() {
-			addOnce(run.Epoch, run.LeaderAfter, run.Promoted)
+	for _, o := range s.Outages {
+		if o.HasElection() {
+			addOnce(o.Epoch, o.LeaderAfter, o.End())
 		}
 	}
 	slices.SortFunc(epochs, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
 	return epochs
 }
 
-// setEnd sets the end of an epoch, its cause and its outage from the failover that ended the epoch.
+// setEnd sets the end of an epoch from the outage that ended it.
 func (s *Snapshot) setEnd(e *Epoch) {
-	for _, run := range s.Failovers {
-		if run.EpochBefore == e.Number && !run.FalseAlarm() {
-			e.To = run.Fault
-			e.EndedBy = run.Cause
-			e.Outage = s.Outage(run)
+	for i := range s.Outages {
+		o := &s.Outages[i]
+		endsEpoch := o.HasElection() || (o.Ongoing && s.Leader != o.LeaderBefore)
+		if o.EpochBefore == e.Number && endsEpoch {
+			e.To = o.Start
+			e.Outage = o
 		}
 	}
 }

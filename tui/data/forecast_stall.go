@@ -2,7 +2,6 @@ package data
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"baton/demo/fault"
@@ -10,34 +9,24 @@ import (
 	"baton/node/pkg/textfmt"
 )
 
-// measuredStalls returns how long producers waited in each automatic failover caused by only this
+// measuredStalls returns the outage of each automatic failover caused by only this
 // action. The result is sorted.
 func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	if v, ok := VerbByName(action); !ok || v.Scope == ScopeCluster {
 		return nil
 	}
-	var stalls []time.Duration
-	for i := range s.Failovers {
-		r := &s.Failovers[i]
-		onlyThisAction := r.Action == action && !r.Compound
-		outageMeasured := r.Heard // a producer has observed the end of the outage
-		if onlyThisAction && outageMeasured && r.Automatic() {
-			stalls = append(stalls, r.Duration())
-		}
-	}
-	slices.Sort(stalls)
-	return stalls
+	return s.OutagesByAction()[action]
 }
 
 // forecastStall predicts how long producers will wait after an action. It uses the median of the
-// measured failovers, or a fixed estimate if there are none.
+// measured outages, or a fixed estimate if there are none.
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	stalls := s.measuredStalls(action)
 	if len(stalls) > 0 {
 		f.Stall = failover.Median(stalls)
 		f.Runs = len(stalls)
 		runs := textfmt.Count(f.Runs, "run")
-		f.StallText = fmt.Sprintf("producers typically wait %s (%s)", textfmt.Duration(f.Stall), runs)
+		f.StallText = fmt.Sprintf("the outage typically lasts %s (%s)", textfmt.Duration(f.Stall), runs)
 		return
 	}
 	switch effectOf(action) {

@@ -167,8 +167,10 @@ func (s *Snapshot) sampleQueue(previous *Snapshot, q *QueueRow) QueueSample {
 
 // hasOutage reports whether clients are known not to be served. The first election is no outage.
 func (s *Snapshot) hasOutage() bool {
-	firstElection := s.Epoch <= 1 && s.LastFailover() == nil && s.LeaderCommit == 0
-	return !firstElection && slices.Contains([]Health{HealthFailover, HealthNoQuorum, HealthStalled, HealthNoLeader}, s.Health)
+	sawService := func(n Node) bool { return n.Status.History.ServicePeriods > 0 }
+	firstElection := s.Epoch <= 1 && s.LastFailover() == nil && s.LeaderCommit == 0 && !slices.ContainsFunc(s.Nodes, sawService)
+	unavailable := slices.Contains([]Health{HealthFailover, HealthNoQuorum, HealthStalled, HealthNoLeader}, s.Health)
+	return unavailable && !firstElection
 }
 
 func (s *Snapshot) zooKeeperActivity() Activity {
@@ -333,6 +335,21 @@ func (h History) After(ms int64) History {
 		first--
 	}
 	return h[first:]
+}
+
+// Covers reports whether the console ran at the given time, and knew the state of at least one node.
+func (h History) Covers(at time.Time) bool {
+	ms := at.UnixMilli()
+	for _, s := range slices.Backward(h) {
+		if s.From > ms {
+			continue
+		}
+		later := h.After(s.To)
+		inGap := s.To < ms && len(later) > 0 && later[0].AfterGap
+		isKnown := func(n NodeSample) bool { return n.Activity != Unobserved && n.Activity != Silent }
+		return !inGap && slices.ContainsFunc(s.Nodes, isKnown)
+	}
+	return false
 }
 
 // compacted returns a copy of h that has one sample for each interval. The recent intervals are sampleMS long. The

@@ -69,12 +69,15 @@ func (p *poller) runLogs(ctx context.Context) {
 	})
 }
 
-// addRemoteLogs parses and stores the log lines that the admin API of a node returned.
+// addRemoteLogs parses and stores the log lines that the admin API of a node returned. It converts their times to the
+// console's clock, as those of the events and outages are.
 func (s *Source) addRemoteLogs(node string, lines []adminapi.LogLine) {
+	offset := s.outages.ClockOffset(node)
 	parsed := make([]LogLine, len(lines))
 	for i, l := range lines {
-		parsed[i] = LogLine{At: s.cfg.Now(), Source: node, Text: l.Text}
+		parsed[i] = LogLine{At: s.cfg.Now().Add(offset), Source: node, Text: l.Text}
 		parseLog(&parsed[i])
+		parsed[i].At = parsed[i].At.Add(-offset)
 	}
 	s.addLogs(parsed, 0) // no lines were dropped
 }

@@ -22,6 +22,7 @@ type poller struct {
 	stop      func()        // ends the poller's goroutines
 	addedAt   time.Time
 	leads     chan struct{} // signals that the node has returned the status of a leader
+	responded chan struct{} // signals that the node has returned a status
 
 	// Only runLists accesses these fields.
 	queuesDue   time.Time // earliest time for the next queue request in queuesEpoch
@@ -61,6 +62,7 @@ func newPoller(s *Source, e Endpoint) *poller {
 		reconnect: make(chan struct{}, 1),
 		addedAt:   s.cfg.Now(),
 		client:    adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
+		responded: make(chan struct{}, 1),
 		leads:     make(chan struct{}, 1),
 	}
 }
@@ -88,11 +90,36 @@ func (p *poller) pollOnce(ctx context.Context) {
 	if h := st.Halt; h != nil { // drop the raw error; Status.Reason describes it
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
-	p.recordLatency(p.source.cfg.Now().Sub(begun))
+	received := p.source.cfg.Now()
+	p.source.outages.Observe(&st, begun, received, func() ([]adminapi.ServicePeriod, error) { return p.fetchServicePeriods(ctx) })
+	p.recordLatency(received.Sub(begun))
 	p.recordStatus(st)
+	sleep.Wake(p.responded)
 	if st.Role == adminapi.RoleLeader {
 		sleep.Wake(p.leads)
 	}
+}
+
+func (p *poller) fetchServicePeriods(ctx context.Context) ([]adminapi.ServicePeriod, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.source.cfg.Timeout)
+	defer cancel()
+	periods, err := p.client.ServicePeriods(ctx)
+	return Sanitized(periods), err
+}
+
+// runEvents records the node's events until ctx is done, with their times on the console's clock. It waits for the
+// first status, which gives the offset of the node's clock.
+func (p *poller) runEvents(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-p.responded:
+	}
+	s := p.source
+	p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, func(e adminapi.Event) {
+		e.At = e.At.Add(-s.outages.ClockOffset(e.Node)).Local()
+		s.recordEvent(e)
+	})
 }
 
 // fetchStatus returns the status of a node. For a launched cluster it reuses the status that the

@@ -76,7 +76,6 @@ func TestSourceReconstructsEarlierFailovers(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s: %s to %s in %v", r.Cause, r.LeaderBefore, r.LeaderAfter, r.Duration()))
 		}
 		require.Equal(t, []string{"transfer to n1: n3 to n1 in 30ms", "suspected: n1 to n2 in 10ms"}, got)
-		require.Len(t, s.Epochs(), 3)
 	}
 }
 

@@ -57,8 +57,9 @@ type Snapshot struct {
 	// QueuesInterval is the time between two requests for Queues. It grows with a long list or a slow link.
 	QueuesInterval time.Duration
 	Events         []adminapi.Event
-	EventsTotal    uint64 // number of events received; Events holds only the newest
-	Failovers      []failover.Run
+	EventsTotal    uint64            // number of events received; Events holds only the newest
+	Failovers      []failover.Run    // phases of the elections, oldest first
+	Outages        []failover.Outage // oldest first, also from before the console started; only the last can be ongoing
 	Ledger         Ledger
 	Processes      []Process // child processes of a demo; empty for an attached cluster
 	Launched       bool

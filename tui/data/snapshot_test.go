@@ -121,7 +121,8 @@ func TestForecast(t *testing.T) {
 	require.Equal(t, []string{"no leader can be elected: n1 is down", "start n1 or start n2"}, []string{f.Outcome, f.Recovery})
 	measured := tuitest.Healthy()
 	measured.Failovers = tuitest.CatchingUp().Failovers
-	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically wait 96 ms (1 run)")
+	measured.Outages = tuitest.CatchingUp().Outages
+	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically lasts 96 ms (1 run)")
 	require.Contains(t, derived(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
 	measured.Failovers[0].Repaired = measured.Failovers[0].Detected
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover that waited for an operator is not counted")
@@ -262,8 +263,8 @@ func TestEpochsAndBallots(t *testing.T) {
 	e := s.Epochs()
 	require.Len(t, e, 2)
 	require.Equal(t, []any{uint64(8), "n2", true}, []any{e[0].Number, e[0].Leader, e[0].To.IsZero()})
-	require.Negative(t, e[0].Outage)
-	require.Equal(t, []any{"n1", "kill n1", 93 * time.Millisecond}, []any{e[1].Leader, e[1].EndedBy, e[1].Outage})
+	require.Nil(t, e[0].Outage)
+	require.Equal(t, []any{"n1", "kill n1", 93 * time.Millisecond}, []any{e[1].Leader, e[1].Outage.Cause, e[1].Outage.Duration})
 	b, rule := data.Ballots(s.Events, 8)
 	require.Len(t, b, 2)
 	require.True(t, b[0].Won)

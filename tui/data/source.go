@@ -132,11 +132,13 @@ type Source struct {
 	cfg       Config
 	wake      chan struct{} // triggers the next snapshot immediately
 	forecasts forecastCache
+	outages   failover.OutageHistory
 
 	// building orders the calls of Snapshot, because each one extends the history of the previous one.
 	building struct {
 		sync.Mutex
 		previous *Snapshot // nil before the first snapshot
+		outages  outageList
 	}
 
 	mu struct {
@@ -256,7 +258,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.running.Go(func() { p.runLists(ctx) })
 	attached := s.cfg.Local == nil // a launched cluster supplies its events and logs through Local
 	if attached {
-		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, s.recordEvent) })
+		s.running.Go(func() { p.runEvents(ctx) })
 		s.running.Go(func() { p.runLogs(ctx) })
 	}
 }

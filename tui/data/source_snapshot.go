@@ -195,8 +195,8 @@ func (s *Snapshot) addUnseenNodes() {
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// extendHistory gives a derived snapshot the history of the previous one, with a sample of its own. The caller
-// must hold s.building.
+// extendHistory gives a derived snapshot the history of the previous one, with a sample of its own, and the
+// outages. The caller must hold s.building.
 func (s *Source) extendHistory(snap *Snapshot) {
 	previous := s.building.previous
 	if previous != nil {
@@ -207,6 +207,8 @@ func (s *Source) extendHistory(snap *Snapshot) {
 		previous = nil
 	}
 	snap.History = snap.History.Append(NewSample(previous, snap))
+	ended, next := s.outages.Outages()
+	snap.Outages = s.building.outages.update(snap, ended, next, previous == nil)
 	s.building.previous = snap
 }
 

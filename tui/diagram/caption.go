@@ -289,35 +289,35 @@ func (c *caption) addLimit(n *data.Node) {
 
 // addTakeover explains the result of the last failover while it is recent, or its old leader is missing.
 func (c *caption) addTakeover() {
-	r := c.snap.LastFailover()
-	if r == nil || c.snap.Outage(*r) < 0 {
+	o := c.snap.LastOutage()
+	leader := c.snap.LeaderNode()
+	if o == nil || !o.HasElection() || leader == nil {
 		return
 	}
-	if r.LeaderAfter != c.snap.Leader || r.Epoch != c.snap.Epoch || c.snap.LeaderNode().State == data.StatePromoting {
+	if o.LeaderAfter != leader.ID || o.Epoch != c.snap.Epoch || leader.State == data.StatePromoting {
 		return
 	}
-	endedAt := r.Fault.Add(r.Duration())
-	recent := c.snap.At.Sub(endedAt) <= captionDuration
-	old := c.snap.NodeByID(r.LeaderBefore)
-	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != r.LeaderAfter
+	recent := c.snap.At.Sub(o.End()) <= captionDuration
+	old := c.snap.NodeByID(o.LeaderBefore)
+	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != o.LeaderAfter
 	if recent || oldIsMissing {
-		_, rule := data.Ballots(c.snap.Events, r.Epoch)
-		c.add(style.Text, describeTakeover(r, rule))
+		_, rule := data.Ballots(c.snap.Events, o.Epoch)
+		c.add(style.Text, describeTakeover(o, rule))
 	}
 }
 
 // describeTakeover states who leads after a finished failover. The timeline states the outage.
 // Unless the election rule is empty, it also states why that node won.
-func describeTakeover(r *failover.Run, rule rules.Rule) string {
-	text := fmt.Sprintf("%s took over from %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"))
-	if r.LeaderAfter == r.LeaderBefore {
-		text = r.LeaderAfter + " leads again."
+func describeTakeover(o *failover.Outage, rule rules.Rule) string {
+	text := fmt.Sprintf("%s took over from %s.", o.LeaderAfter, cmp.Or(o.LeaderBefore, "the old leader"))
+	if o.LeaderAfter == o.LeaderBefore {
+		text = o.LeaderAfter + " leads again."
 	}
 	switch {
 	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
 	case rule == rules.RuleJoinOrder:
-		text += " The newest log wins, but the logs were equal. " + r.LeaderAfter + " had joined first."
+		text += " The newest log wins, but the logs were equal. " + o.LeaderAfter + " had joined first."
 	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/tui/component"
@@ -15,8 +17,6 @@ import (
 	"baton/tui/page"
 	"baton/tui/style"
 	"baton/tui/tuitest"
-
-	"github.com/stretchr/testify/require"
 )
 
 func frameOf(s *data.Snapshot, w int) page.Frame {
@@ -410,6 +410,7 @@ func TestSilentPredecessorIsNotDrawnAsLeader(t *testing.T) {
 func TestReplacedLeaderIsNotDescribedAsLeading(t *testing.T) {
 	s := tuitest.Attached() // the statuses are older than the events of the failover
 	s.Failovers = tuitest.FailedOver().Failovers
+	s.Outages = tuitest.FailedOver().Outages
 	require.NotContains(t, captionOf(s), "n1 leads")
 }
 

@@ -28,6 +28,7 @@ var glossary = map[string]string{
 	"epoch":       "a leader's term number; each election increases it",
 	"flushed":     "written to the node's disk with fsync",
 	"follower":    "a node that copies the leader's log",
+	"outage":      "the time in which no leader with a quorum could serve clients, including the time to detect the failure",
 	"in doubt":    "sent but not confirmed when the connection failed; the producer sends the message again",
 	"in sync":     "the follower's log is up to date with the leader's",
 	"lag":         "how far a follower's log is behind the leader's",

@@ -83,11 +83,12 @@ type Link struct {
 
 // Names of the screens that several packages link to.
 const (
-	LogsScreen    = "logs"
-	QueueScreen   = "queue"
-	ClientsScreen = "clients"
-	LessonScreen  = "lesson"
-	TopicsScreen  = "topics"
+	LogsScreen      = "logs"
+	QueueScreen     = "queue"
+	ClientsScreen   = "clients"
+	FailoversScreen = "failovers"
+	LessonScreen    = "lesson"
+	TopicsScreen    = "topics"
 )
 
 // NodeLink returns a link to the logs and details of a node, or the zero Link if id is empty.

@@ -8,6 +8,7 @@ import (
 
 	"baton/node/adminapi/failover"
 	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/recording"
 )
 
@@ -57,6 +58,10 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 			return status.Info("the failover is still in progress")
 		}
 	}
+	isLaterElection := func(o failover.Outage) bool { return o.HasElection() && (run == nil || o.Epoch > run.Epoch) }
+	if !hasNewerFailover(live, run) && slices.ContainsFunc(live.Outages, isLaterElection) {
+		return c.showOutages()
+	}
 	if run == nil {
 		text := "no failover to replay"
 		if c.ctx.OffersAction(data.ActionKill) {
@@ -73,6 +78,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 func (c *Controller) startReplay(run *failover.Run) tea.Cmd {
 	status := &c.ctx.Status
 	switch {
+	case !c.ctx.Live.History.Covers(run.Fault):
+		return c.showOutages()
 	case c.player != nil:
 		c.nav.BeginReplay()
 	case c.ctx.Live.Playback != nil:
@@ -80,7 +87,7 @@ func (c *Controller) startReplay(run *failover.Run) tea.Cmd {
 	default:
 		frames := c.framesAround(run)
 		if frames == nil {
-			return status.Info("cannot replay: this console has no data from that failover")
+			return c.showOutages()
 		}
 		status.Clear()
 		if !c.Replaying() { // a running replay has already saved the screen
@@ -100,16 +107,16 @@ func (c *Controller) framesAround(r *failover.Run) []entry {
 	frames := slices.Concat(c.history.pinned, c.history.recent)
 	frames = slices.DeleteFunc(frames, func(e entry) bool { return !recording.InReplayWindow(r, e.At) })
 	coversFault := len(frames) >= 2 && !frames[0].At.After(r.Fault)
-	if coversFault {
-		return frames
-	}
-
-	// The console started after the fault. Reconstruct the earlier state from the nodes' events.
-	before := recording.ReconstructBefore(c.ctx.Live, *r)
-	if before == nil {
+	if !coversFault {
 		return nil
 	}
-	return []entry{{Snapshot: before}, {Snapshot: c.ctx.Live}}
+	return frames
+}
+
+// showOutages opens the list of outages instead of a replay.
+func (c *Controller) showOutages() tea.Cmd {
+	open := c.ctx.Open(page.Link{Screen: page.FailoversScreen})
+	return tea.Batch(open, c.ctx.Status.Info("cannot replay: this console did not observe the last failover"))
 }
 
 // extendReplay adds a live snapshot to a replay that started before the cluster had settled.

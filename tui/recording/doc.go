@@ -19,7 +19,7 @@
 //   - samples: the samples of [data.History] that are new in this frame. The first frame of a gzip member and a
 //     frame with switch have the whole history.
 //
-// The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "servers",
+// The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "outages", "servers",
 // "links", "faults", "writes", "lesson", "chains" and "counts". Derived values, such as the leader,
 // health and lag, are not stored.
 //

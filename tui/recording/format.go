@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the version of the recording format.
-const Version = 8
+const Version = 9
 
 // magic identifies a JSON stream as a recording.
 const magic = "baton recording"

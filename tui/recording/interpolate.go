@@ -11,7 +11,7 @@ import (
 )
 
 // Interpolate reconstructs the cluster state at a time between two snapshots. The later snapshot
-// supplies the events and the failovers up to that time.
+// supplies the events, the failovers and the outages up to that time.
 //
 // A snapshot combines statuses that were polled at different times, and a failover is often shorter
 // than the polling interval. During a failover, Interpolate therefore derives every role, link and
@@ -23,6 +23,7 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
+	s.Outages = outagesAt(after.Outages, at)
 	s.Events, s.EventsTotal = eventsUntil(after, at)
 	s.Logs, s.LogsTotal = logsUntil(after, at)
 
@@ -149,49 +150,20 @@ func runAt(r failover.Run, at time.Time) failover.Run {
 	return r
 }
 
-// ReconstructBefore estimates the cluster state just before a failover that the console did not observe. It
-// returns nil if the events of the failover are no longer available.
-//
-// It copies the current snapshot with its counters, and resets every node to a running, in-sync follower of the
-// old epoch. [Interpolate] then restores the old leader from the timeline of the failover.
-func ReconstructBefore(current *data.Snapshot, r failover.Run) *data.Snapshot {
-	endsFailover := func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }
-	if !slices.ContainsFunc(current.Events, endsFailover) {
-		return nil
+// outagesAt returns the outages as they were at the given time. An outage that ends later is ongoing.
+func outagesAt(outages []failover.Outage, at time.Time) []failover.Outage {
+	n := len(outages)
+	for n > 0 && outages[n-1].Start.After(at) {
+		n--
 	}
-	s := *current
-	s.At = r.Fault.Add(-ReplayMargin / 2)
-	s.Nodes = slices.Clone(current.Nodes)
-	s.Processes = slices.Clone(current.Processes)
-	s.Tree.Members = slices.Clone(current.Tree.Members)
-	s.Tree.Error = ""
-	s.Faults = nil
-	s.Writes = nil // the console has seen no writes before the fault
-	s.WritesEnd = 0
-	s.LeaderCommit = 0
-	for i := range s.Processes {
-		s.Processes[i].State = data.ProcessRunning
-		s.Processes[i].Since = s.At
+	if n == 0 || !outages[n-1].End().After(at) {
+		return outages[:n:n]
 	}
-	for i := range s.Nodes {
-		resetToFollower(&s.Nodes[i], r.EpochBefore, s.Quorum, s.At)
-	}
-	return Interpolate(&s, current, s.At)
-}
-
-// resetToFollower makes n an in-sync follower of the given epoch that responded at the given time.
-func resetToFollower(n *data.Node, epoch uint64, quorum adminapi.Quorum, at time.Time) {
-	n.Fresh = data.Fresh
-	n.SeenAt = at
-	n.Acknowledged = data.Acknowledgement{}
-	n.Failure = ""
-	n.Error = ""
-	st := &n.Status
-	st.Node = n.ID
-	st.Epoch = epoch
-	st.Sealed = epoch
-	st.Quorum = quorum
-	st.Role = adminapi.RoleFollower
-	st.State = adminapi.StateInSync
-	st.ZooKeeper.Connected = true
+	out := slices.Clone(outages[:n])
+	last := &out[n-1]
+	last.Ongoing = true
+	last.Duration = 0
+	last.LeaderAfter = ""
+	last.Epoch = 0
+	return out
 }

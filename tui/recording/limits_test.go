@@ -25,7 +25,7 @@ const keyFrame = `{"key":true}` + "\n"
 func craft(t *testing.T, lines string) string {
 	var file bytes.Buffer
 	zip := gzip.NewWriter(&file)
-	fmt.Fprintln(zip, `{"format":"baton recording","version":8}`)
+	fmt.Fprintln(zip, `{"format":"baton recording","version":9}`)
 	fmt.Fprint(zip, lines)
 	require.NoError(t, zip.Close())
 	path := filepath.Join(t.TempDir(), "crafted.recording")

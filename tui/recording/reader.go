@@ -472,6 +472,7 @@ func (r *Recording) decodeClusterParts(s *data.Snapshot) error {
 		"ledger":    &s.Ledger,
 		"processes": &s.Processes,
 		"failovers": &s.Failovers,
+		"outages":   &s.Outages,
 		"servers":   &s.Servers,
 		"links":     &s.Links,
 		"faults":    &s.Faults,

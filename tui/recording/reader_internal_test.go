@@ -16,7 +16,7 @@ func TestLongRecordingKeepsNewestFrames(t *testing.T) {
 	const frames, memory = 6000, 2 << 20
 	var file bytes.Buffer
 	zip := gzip.NewWriter(&file)
-	fmt.Fprintln(zip, `{"format":"baton recording","version":8}`)
+	fmt.Fprintln(zip, `{"format":"baton recording","version":9}`)
 	for i := range frames {
 		const frame = `{"t":%d,"key":%t,"parts":{"counts":{"Seq":%[1]d}},"events":[{"seq":%[1]d}],"logs":[{"Seq":%[1]d,"Text":%[3]q}]}`
 		fmt.Fprintf(zip, frame+"\n", i, i%keyFrameInterval == 0, strings.Repeat("x", 1000))
@@ -41,7 +41,7 @@ func TestAllFieldsOfEventsCountTowardMemory(t *testing.T) {
 	long := strings.Repeat("x", 4000)
 	var file bytes.Buffer
 	zip := gzip.NewWriter(&file)
-	fmt.Fprintln(zip, `{"format":"baton recording","version":8}`)
+	fmt.Fprintln(zip, `{"format":"baton recording","version":9}`)
 	for range 1000 {
 		fmt.Fprintf(zip, `{"key":true,"events":[{"node":%q,"fields":{"a":%[1]q}}],"logs":[{"Source":%[1]q}]}`+"\n", long)
 	}

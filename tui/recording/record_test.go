@@ -89,6 +89,7 @@ func TestRecordingRoundTrip(t *testing.T) {
 		require.Equal(t, want.Leader, got.Leader)
 		require.Equal(t, want.Health, got.Health)
 		require.Equal(t, len(want.Failovers), len(got.Failovers))
+		require.Equal(t, want.Outages, got.Outages)
 		require.Len(t, got.Nodes, 3)
 		for n := range got.Nodes {
 			require.Equal(t, want.Nodes[n].State, got.Nodes[n].State)
@@ -122,7 +123,7 @@ func TestReadRejectsInvalidFiles(t *testing.T) {
 		require.NoError(t, z.Close())
 		return b.Bytes()
 	}
-	header := `{"format":"baton recording","version":8,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
+	header := `{"format":"baton recording","version":9,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
 	for name, c := range map[string]struct {
 		content []byte
 		want    error
@@ -285,7 +286,7 @@ func TestPlayer(t *testing.T) {
 
 // Any input must yield either an error or a recording whose frames can be displayed.
 func FuzzRead(f *testing.F) {
-	header := `{"format":"baton recording","version":8,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
+	header := `{"format":"baton recording","version":9,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
 	f.Add(header +
 		`{"t":0,"key":true,"parts":{"node/n1":{"ID":"n1"},"tree":{},"counts":{}}}` + "\n" +
 		`{"t":5,"parts":{"node/n1":null}}` + "\n")

@@ -42,12 +42,13 @@ type Writer struct {
 	last        map[string][]byte
 	frames      int
 	events      map[eventKey]struct{}
-	eventsTotal uint64          // Snapshot.EventsTotal of the last frame
-	logs        uint64          // sequence number of the last written log line
-	historyEnd  int64           // end of the last written sample, in Unix milliseconds
-	queuesAt    time.Time       // time at which the queues were last written
-	rows        []data.QueueRow // queue rows that were last written
-	failovers   []failover.Run  // failovers that were last written
+	eventsTotal uint64            // Snapshot.EventsTotal of the last frame
+	logs        uint64            // sequence number of the last written log line
+	historyEnd  int64             // end of the last written sample, in Unix milliseconds
+	queuesAt    time.Time         // time at which the queues were last written
+	rows        []data.QueueRow   // queue rows that were last written
+	failovers   []failover.Run    // failovers that were last written
+	outages     []failover.Outage // outages that were last written
 
 	mu struct {
 		sync.Mutex
@@ -276,7 +277,7 @@ func (w *Writer) addChangedParts(f *frameLine, parts map[string]any) error {
 	// A null part tells the reader to delete that part. An absent optional part is only unchanged.
 	for name := range w.last {
 		_, present := parts[name]
-		optional := name == "queues" || name == "failovers"
+		optional := name == "queues" || name == "failovers" || name == "outages"
 		if !present && !optional {
 			f.Parts[name] = json.RawMessage("null")
 			delete(w.last, name)
@@ -285,7 +286,7 @@ func (w *Writer) addChangedParts(f *frameLine, parts map[string]any) error {
 	return nil
 }
 
-// collectParts returns the parts of a snapshot by name. The queues and the failovers are large, so it
+// collectParts returns the parts of a snapshot by name. The queues, failovers and outages are large, so it
 // includes them only in a key frame or after a change.
 // It remembers the lists that it includes.
 func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
@@ -316,6 +317,10 @@ func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 	if keyFrame || !reflect.DeepEqual(s.Failovers, w.failovers) {
 		w.failovers = s.Failovers
 		parts["failovers"] = s.Failovers
+	}
+	if keyFrame || !slices.Equal(s.Outages, w.outages) {
+		w.outages = s.Outages
+		parts["outages"] = s.Outages
 	}
 	return parts
 }

@@ -33,7 +33,7 @@ func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
 const runEventsMax = 10_000
 
 // eventsOfRun returns the first events around a failover, from 1 s before it to at least 30 s after it.
-// If the end of the outage is not known from a producer's receipt, it assumes 10 minutes.
+// If the end of the failover is not known from a producer's receipt, it assumes 10 minutes.
 func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
@@ -104,7 +104,7 @@ func explainFirstReceipt(run failover.Run, leader string) string {
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
 			wait, leader)
 	}
-	return "A producer reconnected and its send was confirmed. This ends the outage for clients."
+	return "A producer reconnected and its send was confirmed."
 }
 
 // explainSeal explains the phase in which a quorum seals the new epoch. It lists the log positions if they are
@@ -128,7 +128,9 @@ func explainMissingPhase(run failover.Run, phase int) string {
 		case phaseFirstReceipt:
 			return "The new leader is ready, but no producer has sent a message yet."
 		case phaseDetected:
-			return "No failure detection was needed, because the leader stepped down."
+			if run.HasKnownFault() {
+				return "No failure detection was needed, because the leader stepped down."
+			}
 		}
 		return "The console did not observe this phase."
 	}
@@ -142,7 +144,7 @@ func explainMissingPhase(run failover.Run, phase int) string {
 	case phasePromoted:
 		return fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", newEpoch)
 	case phaseFirstReceipt:
-		return "The outage ends when the new leader confirms a send."
+		return "This phase ends when the new leader confirms a send."
 	}
 	return ""
 }
@@ -175,6 +177,8 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 // explainFault explains how the followers notice the given action on the leader.
 func explainFault(action string) string {
 	switch action {
+	case failover.ActionSuspected:
+		return "The phases start at the first suspicion. The outage also includes the time before it."
 	case "kill":
 		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
 	case "pause", "cut":
@@ -186,6 +190,6 @@ func explainFault(action string) string {
 	case "blackout", "kill-all":
 		return "All nodes stopped, so the election could begin only after a restart."
 	default:
-		return "A follower lost its connection to the leader and could not reconnect."
+		return "A node had no contact with a working leader."
 	}
 }

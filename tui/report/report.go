@@ -31,12 +31,17 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		Lessons:   lessonsOf(s.Lesson),
 		Failovers: []runreport.Failover{},
 		CatchUps:  catchUps(events, from),
-		Compared:  Compare(s.Failovers),
+		Compared:  Compare(s),
+		Outages:   runreport.NewOutages(s.Outages, s.At),
 		Actions:   actionsOf(events),
 		Nodes:     nodesOf(s),
 	}
 	if s.Ledger.OK {
 		addMessages(&r, s)
+	}
+	last := s.LastOutage()
+	if last != nil && last.Ongoing {
+		r.Problems = append(r.Problems, "the report ends during an outage")
 	}
 
 	loadRunning := s.Ledger.OK && s.Ledger.Sent > 0
@@ -46,8 +51,8 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		}
 		f := NewFailover(run, events)
 		r.Failovers = append(r.Failovers, f)
-		const maxOutage = 10 * time.Second
-		overdue := !run.Done() && s.At.Sub(run.Fault) > maxOutage
+		const maxWait = 10 * time.Second
+		overdue := !run.Done() && s.At.Sub(run.Fault) > maxWait
 		if loadRunning && overdue {
 			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
 		}
@@ -117,26 +122,10 @@ func nodesOf(s *data.Snapshot) []runreport.Node {
 	return nodes
 }
 
-// outageGroup is the ActionStats.Action of the failovers that waited for an operator.
-const outageGroup = "outage"
-
-// Compare groups the completed failovers by the action that caused them, and returns statistics for
-// each group. Failovers that waited for an operator form the group "outage". The largest group
-// comes first.
-func Compare(runs []failover.Run) []runreport.ActionStats {
-	outagesByGroup := map[string][]time.Duration{}
-	for _, r := range runs {
-		group := r.Action
-		if r.WaitedForOperator() {
-			group = outageGroup
-		}
-		if r.Served() {
-			outagesByGroup[group] = append(outagesByGroup[group], r.Duration())
-		}
-	}
+// Compare returns statistics for each group of [data.Snapshot.OutagesByAction]. The largest group comes first.
+func Compare(s *data.Snapshot) []runreport.ActionStats {
 	out := []runreport.ActionStats{}
-	for action, outages := range outagesByGroup {
-		slices.Sort(outages)
+	for action, outages := range s.OutagesByAction() {
 		out = append(out, runreport.ActionStats{
 			Action:   action,
 			Runs:     len(outages),

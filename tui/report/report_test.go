@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -53,7 +54,8 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
-	for _, want := range []string{"Failover 2: kill n1, n1 to n2, epoch 7 to 8, 93 ms", "confirmed 418203", "--fault kill:n1@14m0s"} {
+	require.Contains(t, text, "Failover 2: kill n1, n1 to n2, epoch 7 to 8, election took 54 ms")
+	for _, want := range []string{"kill n1: 93 ms outage", "confirmed 418203", "--fault kill:n1@14m0s"} {
 		require.Contains(t, text, want)
 	}
 	for line := range strings.Lines(text) {
@@ -105,6 +107,7 @@ func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 func TestMarkdownEscapesUntrustedText(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Failovers[1].Cause = "kill n1 | <b> | `x`\n| a | b |"
+	s.Outages[1].Cause = s.Failovers[1].Cause
 	s.Derive()
 	md := report.New(s, s.Events, s.At).Markdown()
 	require.NotContains(t, md, "<b>")
@@ -113,14 +116,30 @@ func TestMarkdownEscapesUntrustedText(t *testing.T) {
 	}
 }
 
-func TestOutagesAreListedSeparately(t *testing.T) {
-	runs := tuitest.TwoFailovers().Failovers
-	runs[0].Repaired = runs[0].Detected
-	require.Equal(t, []runreport.ActionStats{
-		{Action: "kill", Runs: 1, MinMS: 93, MedianMS: 93, MaxMS: 93},
-		{Action: "outage", Runs: 1, MinMS: 96, MedianMS: 96, MaxMS: 96},
-	}, report.Compare(runs))
-	require.Equal(t, "96 ms outage; waited for an operator", runreport.Outcome(runs[0]))
+func TestComparisonOmitsRepairedFailovers(t *testing.T) {
+	s := tuitest.TwoFailovers()
+	s.Failovers[0].Repaired = s.Failovers[0].Detected
+	s.Outages[1].Duration = 70 * time.Millisecond
+	require.Equal(t, []runreport.ActionStats{{Action: "kill", Runs: 1, MinMS: 70, MedianMS: 70, MaxMS: 70}}, report.Compare(s))
+}
+
+func TestReportListsEveryKindOfOutage(t *testing.T) {
+	s := tuitest.MustState("past-outages")
+	s.Outages = append(s.Outages, failover.Outage{Start: s.At.Add(-3 * time.Second), Accuracy: failover.AtLeast, Ongoing: true})
+	r := report.New(s, s.Events, s.At)
+	for _, want := range []string{
+		"unknown cause: outage of unknown duration, leader ? to n2",
+		"all nodes went down: about 28.0 s outage, leader n2 again",
+		"n2 lost its quorum: 15.0 s outage, leader n2 stayed (missing: n1, n3)",
+		"n3 froze: 4.80 s outage, leader n3 to n1",
+		"at least 3.00 s outage so far",
+		"the report ends during an outage",
+	} {
+		require.Contains(t, r.Text(), want)
+		require.Contains(t, r.Markdown(), want)
+	}
+	require.Nil(t, r.Outages[0].DurationMS)
+	require.Equal(t, 4800.0, *r.Outages[4].DurationMS)
 }
 
 func TestReportListsClientImpact(t *testing.T) {
@@ -163,4 +182,10 @@ func TestOldLeaderDoesNotDetectItsOwnFailure(t *testing.T) {
 	why := report.NewFailover(run, events).Phases[0].Why
 	require.NotContains(t, why, "detected the failure")
 	require.NotContains(t, why, "follower")
+}
+
+func TestElectionWithoutItsFirstEventsHasNoDuration(t *testing.T) {
+	run := failover.Run{Action: failover.ActionElection, Fault: tuitest.At(), Promoted: tuitest.At(), Epoch: 2}
+	require.Equal(t, "start not observed", report.NewFailover(run, nil).Outcome)
+	require.Nil(t, failover.Outage{EpochBefore: 1, Epoch: 2}.FindRun([]failover.Run{run}))
 }

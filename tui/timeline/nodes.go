@@ -101,7 +101,7 @@ func (d *drawing) drawActivities(lane *row, id string) {
 		activity := d.axis.columns[x].Node(id).Activity
 		lane.plot[x] = d.lookOf(activity).cell
 		wentDown := activity == data.Down && previous != data.Unobserved && previous < data.Silent
-		hasFailoverMark := slices.ContainsFunc(d.marks, func(m mark) bool { return m.x == x-1 && m.run.LeaderBefore == id })
+		hasFailoverMark := slices.ContainsFunc(d.marks, func(m mark) bool { return m.x == x-1 && m.LeaderBefore == id })
 		if wentDown && !hasFailoverMark {
 			lane.plot.write(x, d.Theme.Glyphs.Down, style.Bad)
 		}
@@ -191,7 +191,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 	}
 }
 
-// reserveMarks fills the columns of the failovers in the given rows, so that no label is written there.
+// reserveMarks fills the columns of the outages in the given rows, so that no label is written there.
 func (d *drawing) reserveMarks(rows []*row) {
 	for _, r := range rows {
 		for _, m := range d.marks {

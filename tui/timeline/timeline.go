@@ -3,8 +3,8 @@
 // the right. The overview and the lessons use it.
 //
 // The picture is a pure function of a snapshot, a size and the [Options]. A column shows the worst state and the
-// largest lag and depth of its interval, and is blank if the console did not observe that interval. A failover is a
-// vertical line at the time of its fault, because most outages are shorter than a column.
+// largest lag and depth of its interval, and is blank if the console did not observe that interval. An outage is a
+// vertical line at its start, because most outages are shorter than a column.
 package timeline
 
 import (
@@ -62,11 +62,11 @@ func Render(f page.Frame, h int, opts Options) Picture {
 	d := &drawing{Frame: f, Options: opts, glyphs: glyphsOf(f.Theme), heights: divideHeight(h, f.Snap, opts.Queues)}
 	d.divideWidth()
 	d.axis = newAxis(f.Snap.History, d.plotWidth, opts.Since)
-	d.marks = d.failoverMarks()
+	d.marks = d.outageMarks()
 
 	d.drawSends()
 	d.drawNodes()
-	d.drawFailovers()
+	d.drawOutages()
 	d.drawZooKeeper()
 	d.drawQueues()
 	d.drawAxis()

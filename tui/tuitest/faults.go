@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"baton/node/adminapi"
-	"baton/node/adminapi/failover"
 	"baton/node/adminapi/problem"
 	"baton/node/listener"
 	"baton/tui/data"
@@ -52,7 +51,7 @@ func CatchingUp() *data.Snapshot {
 		Since: at.Add(-8 * time.Second),
 	}}}
 
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
+	setFailovers(s, earlierFailover())
 	addEvents(s,
 		"-9s n3 console.action start n3",
 		"-8.4s n3 zk.joined joined the election group",
@@ -113,10 +112,10 @@ func Failover() *data.Snapshot {
 	s.Tree.Leader = "n2"
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
-	s.Failovers = []failover.Run{
-		newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms),
+	setFailovers(s,
+		earlierFailover(),
 		newFailover(2, 71*ms, "kill", "n1", 12*ms, 24*ms, 33*ms),
-	}
+	)
 	addEvents(s,
 		"-71ms n1 console.action kill n1",
 		"-59ms n2 election.suspected suspects leader n1: the replication connection failed",
@@ -141,10 +140,10 @@ func FailedOver() *data.Snapshot {
 	makeLeader(s, 1, 8)
 	startEpoch(s, 1, 8, 120_000)
 	s.Ledger.InDoubt = 3
-	s.Failovers = []failover.Run{
-		newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms),
+	setFailovers(s,
+		earlierFailover(),
 		newFailover(2, 2*time.Second, "kill", "n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms),
-	}
+	)
 	addEvents(s,
 		"-2s n1 console.action kill n1",
 		"-1.988s n2 election.suspected suspects leader n1: the replication connection failed",
@@ -363,7 +362,7 @@ func Unsanitized() *data.Snapshot {
 		s.Events[i].Node = unsafeText
 		s.Events[i].Kind = unsafeText
 	}
-	s.Failovers = []failover.Run{newFailover(1, time.Second, "kill", unsafeText, 0, 0)}
+	setFailovers(s, newFailover(1, time.Second, "kill", unsafeText, 0, 0))
 	return s
 }
 

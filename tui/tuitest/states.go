@@ -50,6 +50,7 @@ var stateBuilders = []stateBuilder{
 	{"five-nodes", FiveNodes},
 	{"unsanitized", Unsanitized},
 	{"two-failovers", TwoFailovers},
+	{"past-outages", PastOutages},
 	{"client-impact", ClientImpact},
 	{"lesson", Lesson},
 	{"lesson-step-passed", LessonStepPassed},
@@ -415,6 +416,36 @@ func newFailover(id int, ago time.Duration, action, target string, phases ...tim
 	}
 	r.Heard = r.Done()
 	return r
+}
+
+// earlierFailover returns the failover that made n1 the leader of epoch 7.
+func earlierFailover() failover.Run {
+	r := newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)
+	r.LeaderBefore, r.LeaderAfter = "n3", "n1"
+	r.EpochBefore, r.Epoch = 6, 7
+	return r
+}
+
+// setFailovers stores the failovers in s, and one outage of the same duration for each.
+func setFailovers(s *data.Snapshot, runs ...failover.Run) {
+	s.Failovers = runs
+	s.Outages = nil
+	for _, r := range runs {
+		o := failover.Outage{
+			Start:        r.Fault,
+			Accuracy:     failover.Exact,
+			Ongoing:      !r.Served(),
+			Cause:        r.Cause,
+			LeaderBefore: r.LeaderBefore,
+			EpochBefore:  r.EpochBefore,
+		}
+		if r.Served() {
+			o.Duration = r.Duration()
+			o.LeaderAfter = r.LeaderAfter
+			o.Epoch = r.Epoch
+		}
+		s.Outages = append(s.Outages, o)
+	}
 }
 
 // MustState returns the snapshot of the named state in [States]. It panics if there is none.

@@ -84,8 +84,8 @@ var columns = []component.Column{
 	{Title: "ANSWERS", Width: 11},
 	{Title: "SCORE", Width: 5},
 	{Title: "LOST", Width: 4},
-	{Title: "FAILOVERS", Width: 9},
-	{Title: "LAST", Width: 8},
+	{Title: "OUTAGES", Width: 7},
+	{Title: "LAST", Width: 12},
 	{Title: "LEADER", Width: 6},
 	{Title: "EPOCH", Width: 5},
 	{Title: "PORTS", Width: 5},
@@ -95,7 +95,7 @@ var columns = []component.Column{
 const lessonWidth = 17
 
 // maxTableWidth limits the width of the flexible column LOGIN.
-const maxTableWidth = 116
+const maxTableWidth = 118
 
 // seatCells returns the table row of a seat.
 func (m *Model) seatCells(s Seat) []string {
@@ -116,7 +116,6 @@ func (m *Model) seatCells(s Seat) []string {
 		return []string{number, login, t.Paint(style.Accent, "starting")}
 	}
 	_, role := page.HealthStyle(t, snap.Health)
-	failoverCount, lastOutage := summarizeFailovers(snap)
 	lost := "0"
 	switch {
 	case snap.LossUnknown():
@@ -133,27 +132,24 @@ func (m *Model) seatCells(s Seat) []string {
 		answers,
 		score,
 		lost,
-		fmt.Sprint(failoverCount),
-		lastOutage,
+		fmt.Sprint(len(snap.Outages)),
+		describeLastOutage(snap),
 		snap.Leader,
 		fmt.Sprint(snap.Epoch),
 		fmt.Sprint(s.BasePort),
 	}
 }
 
-// summarizeFailovers counts the failovers, without false alarms, and formats the outage of the last one.
-func summarizeFailovers(s *data.Snapshot) (count int, lastOutage string) {
-	for _, r := range s.Failovers {
-		if r.FalseAlarm() {
-			continue
-		}
-		count++
-		lastOutage = "ongoing"
-		if outage := s.Outage(r); outage >= 0 {
-			lastOutage = textfmt.Duration(outage)
-		}
+// describeLastOutage formats the duration of the newest outage. It returns "" if there was none.
+func describeLastOutage(s *data.Snapshot) string {
+	o := s.LastOutage()
+	switch {
+	case o == nil:
+		return ""
+	case o.Ongoing:
+		return "ongoing"
 	}
-	return count, lastOutage
+	return o.ElapsedText(s.At)
 }
 
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.

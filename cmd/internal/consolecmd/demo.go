@@ -293,6 +293,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 func printHeadlessReport(cmd *cobra.Command, result, observed runreport.Report) error {
 	// Only the console has the events, which explain the failovers and list the actions.
 	result.Cluster = observed.Cluster
+	result.Outages = observed.Outages
 	result.Failovers = observed.Failovers
 	result.CatchUps = observed.CatchUps
 	result.Compared = observed.Compared
@@ -503,7 +504,7 @@ func startCluster(ctx context.Context, c *cluster.Cluster, workload load.Config)
 // drainTimeout limits the wait for in-flight messages when the demo exits.
 const drainTimeout = 2 * time.Second
 
-// shutDown stops the workload and the cluster, and prints the message counts and the failovers.
+// shutDown stops the workload and the cluster, and prints the message counts and the outages.
 // Outstanding messages count as lost only if the queues were drained within drainTimeout. The recording,
 // which may be nil, gets the same counts.
 func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster, rec *recording.Writer) {
@@ -514,7 +515,7 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster, rec *recording.Wri
 		err := workload.Drain(ctx)
 		summary := workload.Summary()
 		recordTotals(rec, c)
-		if c.LoadRestarted() { // the failovers below are those of the whole run
+		if c.LoadRestarted() { // the outages below are those of the whole run
 			fmt.Fprint(w, "since the start of the last lesson on this cluster: ")
 		}
 		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Confirmed, summary.Received)
@@ -524,13 +525,9 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster, rec *recording.Wri
 			fmt.Fprintf(w, ", %d were lost or still in the queues\n", summary.Outstanding)
 		}
 	}
+	fmt.Fprint(w, runreport.OutagesText(runreport.NewOutages(c.Outages(), time.Now())))
 	if err := c.Close(); err != nil {
 		fmt.Fprintln(w, "baton:", err)
-	}
-	for _, run := range c.Tracker().Runs() {
-		if run.Served() {
-			fmt.Fprintf(w, "failover %d (%s): %s to %s, %s\n", run.ID, run.Cause, run.LeaderBefore, run.LeaderAfter, runreport.Outcome(run))
-		}
 	}
 	if f.cluster.DataDir != "" {
 		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n",

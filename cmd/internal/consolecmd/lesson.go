@@ -133,9 +133,11 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 
 	result := struct {
 		runner.Outcome
+		Outages   []runreport.Outage   `json:"outages"`
 		Failovers []runreport.Failover `json:"failovers"`
-	}{outcome, observed.Failovers}
-	if err := cli.Printf(cmd, result, "%s%s", outcome.Text(), runreport.FailoversText(result.Failovers)); err != nil {
+	}{outcome, observed.Outages, observed.Failovers}
+	text := outcome.Text() + runreport.OutagesText(result.Outages) + runreport.FailoversText(result.Failovers)
+	if err := cli.Printf(cmd, result, "%s", text); err != nil {
 		return err
 	}
 	if err := outcome.Err(); err != nil {

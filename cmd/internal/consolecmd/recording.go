@@ -209,7 +209,7 @@ func ReportCommand() *cobra.Command {
 	var markdown bool
 	c := &cobra.Command{
 		Use:   "report FILE",
-		Short: "Summarize the failovers and actions in a recording",
+		Short: "Summarize the outages, failovers and actions in a recording",
 		Example: "  baton recording report run.recording\n" +
 			"  baton recording report run.recording --markdown",
 		RunE: func(cmd *cobra.Command, args []string) error {

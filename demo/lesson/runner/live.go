@@ -72,6 +72,7 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 	state := lesson.State{
 		At:       time.Now(),
 		Runs:     lc.cluster.Tracker().Runs(),
+		Outages:  lc.cluster.Outages(),
 		CLIFlags: lc.cluster.CLIFlags(),
 		Exercise: *lc.cluster.Exercise(),
 	}

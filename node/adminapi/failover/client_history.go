@@ -99,12 +99,12 @@ type ClientHistory struct {
 
 	terms      []*term              // in ascending order of epoch
 	changed    bool                 // a term has changed since the impacts were computed
-	computedAt time.Time            // time of the last computation, on the leader's clock
+	computedAt time.Time            // time of the last computation
 	impacts    map[uint64]*Impact   // by the epoch that the failover ended
 	faults     map[uint64]time.Time // fault time used for each impact that is not final, by epoch
 }
 
-// Observe records the changes to a leader's connections. The time is on the leader's clock. Empty
+// Observe records the changes to a leader's connections. All times are on the clock of the runs. Empty
 // changes confirm that the list is still current. The history retains the connections.
 func (h *ClientHistory) Observe(at time.Time, changes adminapi.ConnectionChanges) {
 	i, found := h.findTerm(changes.Epoch)

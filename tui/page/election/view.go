@@ -577,17 +577,20 @@ func (v view) epochTable() component.Table {
 		},
 		Cursor: -1,
 	}
+	outageColumn := &table.Columns[len(table.Columns)-1]
 	for _, e := range v.snap.Epochs() {
-		to, outage := "now", ""
+		to, cause, outage := "now", "", ""
 		if !e.To.IsZero() {
 			to = e.To.Format("15:04:05")
 		}
-		if e.Outage >= 0 {
-			outage = textfmt.Duration(e.Outage)
+		if e.Outage != nil {
+			cause = e.Outage.Cause
+			outage = e.Outage.ElapsedText(v.snap.At)
+			outageColumn.Width = max(outageColumn.Width, len(outage))
 		}
 		number := strconv.FormatUint(e.Number, 10)
 		from := e.From.Format("15:04:05")
-		table.Rows = append(table.Rows, []string{number, e.Leader, from, to, e.EndedBy, outage})
+		table.Rows = append(table.Rows, []string{number, e.Leader, from, to, cause, outage})
 	}
 	return table
 }

@@ -98,7 +98,7 @@ func (v view) clientRow(c failover.ClientImpact) []string {
 // renderClientDetails draws all listed clients, and explains the results of the selected one.
 func (v view) renderClientDetails(cursor int) []string {
 	title := v.theme.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.run.ID)) + "  " + v.clientSummary()
-	box := component.Box{Title: title, Focus: true, Footer: v.theme.Paint(style.Dim, "←→ other failovers  esc back")}
+	box := component.Box{Title: title, Focus: true, Footer: v.theme.Paint(style.Dim, "←→ other outages  esc back")}
 	impact := v.run.Clients
 	if impact == nil {
 		return box.Render(v.theme, nil, v.W, v.H)

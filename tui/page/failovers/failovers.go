@@ -1,15 +1,16 @@
-// Package failovers implements the failover report screen. For each failover it shows the phases and
-// their durations, the impact on each client, the election candidates, the message counts and a
-// comparison with other failovers.
+// Package failovers implements the screen that lists the outages and leader changes. If the election of the selected
+// outage is known, it shows the phases and their durations, the impact on each client, the candidates, the message
+// counts and a comparison with other failovers.
 package failovers
 
 import (
-	"fmt"
-	"slices"
+	"strings"
+	"time"
 
 	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/demo/runreport"
 	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -18,16 +19,13 @@ import (
 	"baton/tui/report"
 )
 
-const (
-	screenName = "failovers"
-	impactView = "impact" // noun of the view that lists the clients of a failover
-)
+const impactView = "impact" // noun of the view that lists the clients of a failover
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{
-	Name:  screenName,
+	Name:  page.FailoversScreen,
 	Short: "failover",
-	Help:  "phases, causes and client impact of each failover",
+	Help:  "outages, leader changes and their impact on clients",
 	Nouns: []string{impactView},
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
@@ -35,9 +33,10 @@ var Screen = page.Screen{
 // Explanation describes this screen.
 var Explanation = dialog.Explanation{
 	Title: "failovers",
-	Text: "This view shows each phase of a failover, from the fault to the first confirmed send. " +
+	Text: "This view lists the outages and leader changes that the nodes have recorded, also before the console started. " +
+		"It shows the phases of the selected election if they are known. " +
 		"Press A to replay the last failover in slow motion.",
-	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"},
+	Terms: []string{"outage", "suspected", "sealed", "elected", "promoted", "in doubt"},
 }
 
 var impactExplanation = dialog.Explanation{
@@ -51,7 +50,8 @@ var impactExplanation = dialog.Explanation{
 // Page is the model of the failover report screen.
 type Page struct {
 	ctx        *page.Context
-	fromNewest int            // position of the displayed failover, counted from the newest
+	selected   time.Time      // start of the selected outage; zero selects the newest
+	inElection bool           // the election has the focus, and the list shows only the selected outage
 	scroll     viewport.Model // position in the phase explanations
 
 	showClients bool // the list of clients replaces the report
@@ -79,38 +79,58 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 // KeyMap implements [page.Page].
-func (p *Page) KeyMap() keymap.Map { return nil }
+func (p *Page) KeyMap() keymap.Map {
+	hasElection := p.ctx.Snap != nil && p.selectedRun(p.ctx.Snap) != nil
+	return keymap.Map{{
+		Keys:     []string{"tab"},
+		Label:    "phases",
+		Help:     "switch between the list and the election's phases",
+		Disabled: keymap.Unless(hasElection && !p.showClients, "no election is shown here"),
+		Run:      keymap.Toggle(&p.inElection),
+	}}
+}
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport, Sideways: "failover"}
-	r, ok := p.selectedFailover(p.ctx.Snap)
+	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
+	if p.inElection || p.showClients { // in the list, up and down select an outage
+		state.Sideways = "outage"
+	}
+	r := p.selectedRun(p.ctx.Snap)
 	switch {
-	case ok && p.showClients:
+	case r != nil && p.showClients:
 		state.Title = "client impact"
 		state.Explanation = impactExplanation
 		state.InDetail = true
-	case ok && r.Clients != nil:
-		state.Link = page.Link{Screen: screenName, View: impactView, Label: "clients"}
+	case r != nil && r.Clients != nil:
+		state.Link = page.Link{Screen: page.FailoversScreen, View: impactView, Label: "clients"}
 	}
 	return state
 }
 
-// moveCursor selects an older or a newer failover, or scrolls the explanations. While the clients are
-// listed, it also moves the cursor in that list.
+// moveCursor moves in the pane that has the focus. Left and right select an older or a newer outage.
 func (p *Page) moveCursor(move page.MoveMsg) {
-	count := len(actualFailovers(p.ctx.Snap))
-	r, _ := p.selectedFailover(p.ctx.Snap)
-	if p.showClients && r.Clients != nil {
-		p.client.Move(move, len(r.Clients.Clients), p.ctx.H/2)
+	r := p.selectedRun(p.ctx.Snap)
+	switch {
+	case move == page.Left:
+		p.moveSelection(page.Down)
+	case move == page.Right:
+		p.moveSelection(page.Up)
+	case r != nil && p.showClients:
+		if r.Clients != nil {
+			p.client.Move(move, len(r.Clients.Clients), p.ctx.H/2)
+		}
+	case r != nil && p.inElection:
+		p.scrollExplanation(move)
+	default:
+		p.inElection = false
+		p.showClients = false
+		p.moveSelection(move)
 	}
+}
+
+func (p *Page) scrollExplanation(move page.MoveMsg) {
 	switch move {
-	case page.Left:
-		p.fromNewest++ // an older failover
-		p.scroll.YOffset = 0
-	case page.Right:
-		p.fromNewest--
-		p.scroll.YOffset = 0
 	case page.Up:
 		p.scroll.ScrollUp(1)
 	case page.Down:
@@ -120,29 +140,56 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	case page.PageDown, page.Bottom:
 		p.scroll.PageDown()
 	}
-	p.fromNewest = max(0, min(p.fromNewest, count-1))
 }
 
-// actualFailovers returns the failovers without false alarms, oldest first.
-func actualFailovers(s *data.Snapshot) []failover.Run {
-	return slices.DeleteFunc(slices.Clone(s.Failovers), func(r failover.Run) bool { return r.FalseAlarm() })
-}
-
-// selectedFailover returns the displayed failover, or false if there is none.
-func (p *Page) selectedFailover(s *data.Snapshot) (failover.Run, bool) {
-	all := actualFailovers(s)
-	if len(all) == 0 {
-		return failover.Run{}, false
+// moveSelection moves the cursor in the list, whose first row is the newest outage.
+func (p *Page) moveSelection(move page.MoveMsg) {
+	outages := p.ctx.Snap.Outages
+	newest := len(outages) - 1
+	cursor := page.Cursor{At: newest - p.selectedIndex(p.ctx.Snap)}
+	cursor.Move(move, len(outages), listRows(p.ctx.Frame))
+	p.scroll.YOffset = 0
+	p.selected = time.Time{}
+	if cursor.At > 0 {
+		p.selected = outages[newest-cursor.At].Start
 	}
-	newest := len(all) - 1
-	return all[max(0, newest-p.fromNewest)], true
 }
 
-// selectedReport returns the report of the selected failover as plain text.
+// selectedIndex returns the index of the selected outage in s.Outages, or -1 if there is none. It takes the nearest
+// start, because the records of a returning node can correct a start.
+func (p *Page) selectedIndex(s *data.Snapshot) int {
+	nearest := len(s.Outages) - 1
+	if p.selected.IsZero() {
+		return nearest
+	}
+	distance := func(i int) time.Duration { return s.Outages[i].Start.Sub(p.selected).Abs() }
+	for i := range s.Outages {
+		if distance(i) < distance(nearest) {
+			nearest = i
+		}
+	}
+	return nearest
+}
+
+// selectedRun returns the election of the selected outage, or nil if none is known.
+func (p *Page) selectedRun(s *data.Snapshot) *failover.Run {
+	if len(s.Outages) == 0 {
+		return nil
+	}
+	return s.Outages[p.selectedIndex(s)].FindRun(s.Failovers)
+}
+
+// selectedReport returns the selected outage and its election as plain text.
 func (p *Page) selectedReport() (description, text string) {
-	r, ok := p.selectedFailover(p.ctx.Snap)
-	if !ok {
+	s := p.ctx.Snap
+	i := p.selectedIndex(s)
+	if i < 0 {
 		return "", ""
 	}
-	return fmt.Sprintf("the report for failover %d", r.ID), report.NewFailover(r, p.ctx.Snap.Events).Text()
+	text = runreport.OutagesText(runreport.NewOutages(s.Outages[i:i+1], s.At))
+	r := p.selectedRun(s)
+	if r != nil {
+		text += "\n" + report.NewFailover(*r, s.Events).Text()
+	}
+	return "the report for the outage at " + formatTime(s.Outages[i].Start, s.At), strings.TrimPrefix(text, "\n")
 }

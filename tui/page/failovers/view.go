@@ -19,42 +19,59 @@ import (
 	"baton/tui/style"
 )
 
-// render draws the report of the selected failover, or its list of clients. If there has been no failover, it
-// draws a notice instead.
+// render draws the list of outages and the election of the selected one, or the clients of that election. If there has
+// been no outage, it draws a notice instead.
 func (p *Page) render(f page.Frame) []string {
-	run, ok := p.selectedFailover(f.Snap)
-	if !ok {
-		return p.renderNoFailovers(f)
+	selected := p.selectedIndex(f.Snap)
+	if selected < 0 {
+		return p.renderNoOutages(f)
+	}
+	run := p.selectedRun(f.Snap)
+	if run == nil {
+		return renderList(f, selected, true)
 	}
 	v := view{
 		Frame:  f,
+		focus:  p.inElection,
 		theme:  f.Theme,
 		snap:   f.Snap,
 		scroll: &p.scroll,
-		run:    run,
-		report: report.NewFailover(run, f.Snap.Events),
-		total:  len(actualFailovers(f.Snap)),
+		run:    *run,
+		report: report.NewFailover(*run, f.Snap.Events),
 	}
 	if p.showClients {
 		return v.renderClientDetails(p.client.At)
 	}
-	if hasApplicationClients(run.Clients) && f.H >= minHeightForClientPane {
-		return v.renderWithClients()
-	}
-	out := v.renderPhases(f.W, min(phasesHeight, f.H))
-	return append(out, v.renderBelowPhases(f.H-len(out))...)
+	list := renderList(f, selected, !p.inElection)
+	v.H -= len(list)
+	return append(list, v.renderElection()...)
 }
 
-// renderNoFailovers draws the notice that there has been no failover. If this console can cause one,
+// renderElection draws the phases, and as many of the other panes as fit.
+func (v view) renderElection() []string {
+	if v.H < minPaneHeight {
+		return nil
+	}
+	if hasApplicationClients(v.run.Clients) && v.H >= minHeightForClientPane {
+		return v.renderWithClients()
+	}
+	out := v.renderPhases(v.W, min(phasesHeight, v.H))
+	return append(out, v.renderBelowPhases(v.H-len(out))...)
+}
+
+// minPaneHeight is the height of a pane with one line.
+const minPaneHeight = 3
+
+// renderNoOutages draws the notice that no outage is known. If this console can cause one,
 // the notice explains how.
-func (p *Page) renderNoFailovers(f page.Frame) []string {
-	lines := []string{"", "  No failovers yet.", "", "  Every failover is timed automatically, regardless of its cause."}
+func (p *Page) renderNoOutages(f page.Frame) []string {
+	lines := []string{"", "  No outage or leader change is known.", "", "  The nodes record each one, also while no console is attached."}
 	if p.ctx.Launched && p.ctx.ReadOnly == "" {
 		lines = append(lines, "  To cause a failover, press x and kill the leader, or press 7 for lessons.")
 	}
 	lines = append(lines, "")
 	box := component.Box{
-		Title: f.Theme.Paint(style.Strong, "failovers"),
+		Title: f.Theme.Paint(style.Strong, "outages and leader changes"),
 		Focus: true,
 	}
 	return box.Render(f.Theme, lines, f.W, min(f.H, len(lines)+2))
@@ -63,10 +80,10 @@ func (p *Page) renderNoFailovers(f page.Frame) []string {
 // phasesHeight is the height of the pane with the waterfall chart.
 const phasesHeight = 9
 
-// minHeightForClientPane is the minimum height of the screen for a pane of clients below the phases.
+// minHeightForClientPane is the minimum height below the list for a pane of clients below the phases.
 const minHeightForClientPane = 14
 
-// tallHeight is the minimum height of the screen for the full set of panes.
+// tallHeight is the minimum height below the list for the full set of panes.
 const tallHeight = 30
 
 // renderWithClients draws the report with a pane for the clients. A low terminal omits the comparison
@@ -104,8 +121,7 @@ func (v view) renderClientsAndReasons(paneHeight, h int) []string {
 		counts = v.renderBriefCounts()
 	}
 	rowsLeft := h - len(counts)
-	const minReasonsHeight = 3
-	if rowsLeft-paneHeight < minReasonsHeight {
+	if rowsLeft-paneHeight < minPaneHeight {
 		paneHeight = rowsLeft
 	}
 	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rowsLeft-paneHeight)
@@ -122,19 +138,23 @@ func (v view) renderBriefCounts() []string {
 	return box.Render(v.theme, []string{line}, v.W, 3)
 }
 
-// renderBelowPhases draws the facts, the explanation and the timeline in h rows. A small frame shows only
-// the explanation.
+// renderBelowPhases draws the facts, the explanation and the timeline in h rows. Only a demo has the facts, and a low
+// frame reduces them to one line.
 func (v view) renderBelowPhases(h int) []string {
-	if v.Small() {
-		return v.renderReasons(v.reasonLines(v.W), v.W, h)
+	const factsHeight = 8
+	var facts []string
+	switch {
+	case !v.snap.Ledger.OK || v.W < minFactsWidth:
+	case h >= factsHeight+2*minPaneHeight:
+		facts = v.renderFacts(factsHeight)
+	case h >= 2*minPaneHeight:
+		facts = v.renderBriefCounts()
 	}
-	factsHeight := 7
-	if v.H >= tallHeight {
-		factsHeight = 9
-	}
-	factsHeight = min(factsHeight, h)
-	return append(v.renderFacts(factsHeight), v.renderReasonsAndTimeline(h-factsHeight)...)
+	return append(facts, v.renderReasonsAndTimeline(h-len(facts))...)
 }
+
+// minFactsWidth is the minimum width of the screen for the message counts.
+const minFactsWidth = 70
 
 // renderFacts draws the message counts, the candidates and the comparison of failovers side by side
 // in h rows. A narrow frame omits the candidates.
@@ -154,8 +174,8 @@ func (v view) renderFacts(h int) []string {
 // renderReasonsAndTimeline draws the explanation in h rows. If there is room for both, the timeline gets
 // the rows that the explanation does not need.
 func (v view) renderReasonsAndTimeline(h int) []string {
-	const minReasonsHeight, maxReasonsHeight, minTimelineHeight = 3, 13, 4
-	if h < minReasonsHeight {
+	const maxReasonsHeight, minTimelineHeight = 13, 4
+	if h < minPaneHeight {
 		return nil
 	}
 	reasons := v.reasonLines(v.W)
@@ -174,7 +194,6 @@ func Chart(f page.Frame, r failover.Run, w, h int) []string {
 		snap:     f.Snap,
 		run:      r,
 		report:   report.NewFailover(r, f.Snap.Events),
-		total:    len(actualFailovers(f.Snap)),
 		embedded: true,
 	}.renderPhases(w, h)
 }
@@ -182,25 +201,25 @@ func Chart(f page.Frame, r failover.Run, w, h int) []string {
 // view holds the input for drawing the report of one failover.
 type view struct {
 	page.Frame
-	embedded bool // the chart is embedded in another screen and is never focused
+	embedded bool // the chart is embedded in another screen
+	focus    bool
 	theme    style.Theme
 	snap     *data.Snapshot
 	run      failover.Run
 	report   runreport.Failover
-	total    int             // number of failovers, without false alarms
 	scroll   *viewport.Model // nil in an embedded chart
 }
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover. The outcome is in
 // the top border if it fits. If the clients have no pane of their own, the footer summarizes them.
 func (v view) renderPhases(w, h int) []string {
-	name := v.theme.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.run.ID, v.total))
+	title := v.theme.Paint(style.Strong, fmt.Sprintf("failover #%d", v.run.ID)) + "  " + v.run.Cause
 	at := v.theme.Paint(style.Dim, " at "+v.run.Fault.Format("15:04:05.000"))
-	box := component.Box{Title: name + "  " + v.run.Cause + at, Focus: !v.embedded}
+	box := component.Box{Title: title + at, Focus: v.focus}
 
-	outcome := v.theme.Paint(style.Strong, v.report.Outcome)
-	if v.snap.Outage(v.run) < 0 {
-		outcome = v.theme.Paint(style.Accent, runreport.Unfinished)
+	outcome := v.report.Outcome
+	if !v.run.Served() {
+		outcome = v.theme.Paint(style.Accent, outcome)
 	}
 	lines := v.waterfallRows(w - 2)
 	const borderCells = 11 // cells of the top border that are not available for the two texts
@@ -345,7 +364,7 @@ func (v view) missingPhaseText(phase int) string {
 		return "–"
 	case phase == phaseFirstReceipt:
 		return "no sends"
-	case phase == phaseDetected:
+	case phase == phaseDetected && v.run.HasKnownFault():
 		return "not needed"
 	}
 	return "unknown"
@@ -368,30 +387,19 @@ func (v view) lostText() string {
 	return v.theme.Paint(style.Good, v.theme.Glyphs.OK+" 0")
 }
 
-// renderMessageCounts draws the pane with the counts of the demo's load generator, or a notice without one.
+// renderMessageCounts draws the pane with the counts of the demo's load generator.
 func (v view) renderMessageCounts(w, h int) []string {
 	box := component.Box{Title: v.theme.Paint(style.Strong, "message counts"), Pad: true}
 	ledger := v.snap.Ledger
-	if !ledger.OK {
-		notice := []string{
-			v.theme.Paint(style.Dim, "Message counts require the"),
-			v.theme.Paint(style.Dim, "demo's load generator."),
-		}
-		return box.Render(v.theme, notice, w, h)
-	}
-
 	inner := box.Inner(w)
 	lines := []string{
 		component.Spread("confirmed", component.Grouped(ledger.Confirmed), inner),
 		component.Spread("received", component.Grouped(ledger.Received), inner),
 		component.Spread("in doubt", component.Grouped(ledger.InDoubt), inner),
 		component.Spread("duplicates", component.Grouped(ledger.Duplicates), inner),
+		component.Spread("out of order", component.Grouped(ledger.OutOfOrder), inner),
+		component.Spread("confirmed but lost", v.lostText(), inner),
 	}
-	const minHeightForAllCounts = 9
-	if h >= minHeightForAllCounts {
-		lines = append(lines, component.Spread("out of order", component.Grouped(ledger.OutOfOrder), inner))
-	}
-	lines = append(lines, component.Spread("confirmed but lost", v.lostText(), inner))
 	return box.Render(v.theme, lines, w, h)
 }
 
@@ -425,18 +433,17 @@ func (v view) renderCandidates(w, h int) []string {
 // renderComparison draws the best, median and worst outage for each cause of a failover.
 func (v view) renderComparison(w, h int) []string {
 	var lines []string
-	ended := slices.DeleteFunc(actualFailovers(v.snap), func(r failover.Run) bool { return v.snap.Outage(r) < 0 })
-	for _, c := range report.Compare(ended) {
+	for _, c := range report.Compare(v.snap) {
 		count := " " + v.theme.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs))
 		figures := " " + outageFigures(c)
 		aligned := [2]string{component.Pad(c.Action, 9) + count, figures}
 		lines = append(lines, component.FitSpread(w-4, aligned, [2]string{c.Action + count, figures}, [2]string{c.Action, figures}))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.theme.Paint(style.Dim, "no completed failovers")}
+		lines = []string{v.theme.Paint(style.Dim, "no automatic failovers")}
 	}
 	box := component.Box{
-		Title: v.theme.Paint(style.Strong, "by cause") + v.theme.Paint(style.Dim, "  best / median / worst"),
+		Title: v.theme.Paint(style.Strong, "outages") + v.theme.Paint(style.Dim, "  best / median / worst"),
 		Pad:   true,
 	}
 	return box.Render(v.theme, lines, w, h)
@@ -483,14 +490,18 @@ func (v view) reasonLines(w int) []string {
 }
 
 func (v view) renderReasons(lines []string, w, h int) []string {
-	footer := "←→ other failovers"
+	footer := ""
 	if len(lines) > h-2 {
-		footer = "↑↓ scroll  " + footer
+		footer = "tab more"
+		if v.focus {
+			footer = "↑↓ scroll"
+		}
+		footer = v.theme.Paint(style.Dim, footer)
 	}
 	box := component.Box{
 		Title:  v.theme.Paint(style.Strong, "explanation"),
 		Pad:    true,
-		Footer: v.theme.Paint(style.Dim, footer),
+		Footer: footer,
 	}
 	return box.Render(v.theme, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
@@ -515,6 +526,6 @@ func (v view) renderTimeline(w, h int) []string {
 		head := v.theme.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}
-	box := component.Box{Title: v.theme.Paint(style.Strong, "timeline since the fault")}
+	box := component.Box{Title: v.theme.Paint(style.Strong, "events of the failover")}
 	return box.Render(v.theme, lines, w, h)
 }

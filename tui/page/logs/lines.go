@@ -2,13 +2,12 @@ package logs
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"baton/node/adminapi"
-	"baton/node/pkg/textfmt"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 )
 
@@ -32,20 +31,14 @@ type lineCache struct {
 type cacheKey struct {
 	first        *data.LogLine
 	logs, events uint64
-	runs         int // checksum of the finished failovers
+	lastOutage   *failover.Outage // identifies the list of outages, which snapshots share
 }
 
 // allLines returns the log lines, events and separators, sorted by time. The result is cached.
 func (p *Page) allLines(s *data.Snapshot) []line {
-	key := cacheKey{logs: s.LogsTotal, events: s.EventsTotal}
+	key := cacheKey{logs: s.LogsTotal, events: s.EventsTotal, lastOutage: s.LastOutage()}
 	if len(s.Logs) > 0 {
 		key.first = &s.Logs[0]
-	}
-	// key.runs sums the 1-based positions of the finished failovers, so it changes when another one finishes.
-	for i := range s.Failovers {
-		if s.Outage(s.Failovers[i]) >= 0 {
-			key.runs += i + 1
-		}
 	}
 	if p.cache.lines == nil || p.cache.key != key {
 		p.cache = lineCache{key: key, lines: mergeLines(s)}
@@ -53,13 +46,13 @@ func (p *Page) allLines(s *data.Snapshot) []line {
 	return p.cache.lines
 }
 
-// mergeLines returns the log lines, the events that the logs lack, and one separator per finished failover,
+// mergeLines returns the log lines, the events that the logs lack, and one separator per finished outage,
 // sorted by time.
 func mergeLines(s *data.Snapshot) []line {
 	out := make([]line, 0, len(s.Logs)+16)
 	out = appendLogLines(out, s)
 	out = appendEventLines(out, s)
-	out = appendFailoverSeparators(out, s)
+	out = appendOutageSeparators(out, s)
 	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })
 	return out
 }
@@ -100,15 +93,15 @@ func appendEventLines(out []line, s *data.Snapshot) []line {
 	return out
 }
 
-// appendFailoverSeparators appends a separator for the end of each finished failover.
-func appendFailoverSeparators(out []line, s *data.Snapshot) []line {
-	for _, r := range s.Failovers {
-		if s.Outage(r) >= 0 {
-			out = append(out, line{
-				at:        r.Fault.Add(r.Duration()),
-				separator: true,
-				text:      fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Duration())),
-			})
+// appendOutageSeparators appends a separator for the end of each outage, unless it precedes all lines.
+func appendOutageSeparators(out []line, s *data.Snapshot) []line {
+	if len(out) == 0 {
+		return out
+	}
+	oldest := slices.MinFunc(out, func(a, b line) int { return a.at.Compare(b.at) })
+	for _, o := range s.Outages {
+		if !o.Ongoing && o.End().After(oldest.at) {
+			out = append(out, line{at: o.End(), separator: true, text: o.Label(s.At) + " ended (" + o.Cause + ")"})
 		}
 	}
 	return out

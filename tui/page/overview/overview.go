@@ -46,7 +46,7 @@ var explanations = [paneCount]dialog.Explanation{
 		Text: "Time runs from left to right, and the present is on the right. Each node has a lane. " +
 			"A green bar is a leader that serves clients. A yellow bar is a leader that confirms nothing, " +
 			"and a red bar is a stale leader. The area above a lane shows how many bytes the node is behind the leader. " +
-			"A vertical line marks a failover, and its label gives the duration of the outage. " +
+			"A vertical line marks the start of an outage, and its label gives the cause and the duration. " +
 			"A column shows the worst state of its interval.",
 		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"},
 	},

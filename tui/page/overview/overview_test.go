@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	tea "github.com/charmbracelet/bubbletea"
+	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
 	"baton/demo/lesson"
@@ -17,8 +18,6 @@ import (
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
 	"baton/tui/tuitest"
-
-	"github.com/stretchr/testify/require"
 )
 
 func TestGolden(t *testing.T) {
@@ -122,7 +121,7 @@ func TestWorstProblemIsAlwaysVisible(t *testing.T) {
 }
 
 func TestFailoverIsNamedAfterItHasLeftTheAxis(t *testing.T) {
-	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "n1 → n2 14m00s ago: 96 ms outage")
+	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "kill n3 14m00s ago: 96 ms outage")
 }
 
 func TestLongNodeIDsStayDistinct(t *testing.T) {
@@ -206,6 +205,7 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	require.Contains(t, show(wiped, ""), "watch the lag of n3")
 	recovered := tuitest.Healthy()
 	recovered.Failovers = tuitest.CatchingUp().Failovers
+	recovered.Outages = tuitest.CatchingUp().Outages
 	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
 	recovered.Lesson = &data.Lesson{Book: []lesson.CatalogEntry{{Passed: true}, {}}}
 	require.Contains(t, show(recovered, ""), "7  to start the next lesson")
