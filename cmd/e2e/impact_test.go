@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"context"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,7 +9,6 @@ import (
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/client"
-	"baton/tui/data"
 )
 
 func TestAttachedConsoleReportsClientImpact(t *testing.T) {
@@ -24,17 +21,7 @@ func TestAttachedConsoleReportsClientImpact(t *testing.T) {
 	list := baton(t, "", "client", "list", "--endpoints", c.AdminAddresses()[leader])
 	require.Regexp(t, `"one-node".* no-heartbeats\n(?s:.*)Remedy: Set heart-beat`, list.stdout, list.stderr)
 
-	cfg := data.Config{Timeout: patience}
-	for id, address := range c.AdminAddresses() {
-		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: id, Admin: address})
-	}
-	source, err := data.New(cfg)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	running.Go(func() { _ = source.Run(ctx, func(*data.Snapshot) {}) })
+	source := attachSource(t, c)
 	await(t, "the console has the leader's events and lists", func() bool {
 		s := source.Snapshot() // the clients are polled before the queues
 		return !s.QueuesAt.IsZero() && slices.ContainsFunc(s.Events, func(e adminapi.Event) bool {

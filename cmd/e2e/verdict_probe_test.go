@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,18 +24,20 @@ const (
 // A serviceProbe measures whether a cluster serves clients. It uses neither Baton's client nor the
 // admin API. It tries all nodes at once, so it does not need to know the leader.
 type serviceProbe struct {
-	lastRoundTrip atomic.Pointer[time.Time]
+	interval time.Duration // pause after each round trip and each failed session
+
+	mu         sync.Mutex
+	roundTrips []time.Time // ends of the round trips, oldest first
 }
 
 // startServiceProbe probes the STOMP addresses until the test ends.
-func startServiceProbe(t *testing.T, addresses []string) *serviceProbe {
-	p := &serviceProbe{}
-	p.lastRoundTrip.Store(&time.Time{})
+func startServiceProbe(t *testing.T, addresses []string, interval time.Duration) *serviceProbe {
+	p := &serviceProbe{interval: interval}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	for _, address := range addresses {
 		running.Go(func() {
-			for sleep.For(t.Context(), roundTripInterval) {
+			for sleep.For(t.Context(), p.interval) {
 				_ = p.runSession(t.Context(), address) // served reports the missing round trips
 			}
 		})
@@ -46,7 +47,19 @@ func startServiceProbe(t *testing.T, addresses []string) *serviceProbe {
 
 // served reports whether a message was recently confirmed and delivered.
 func (p *serviceProbe) served() bool {
-	return time.Since(*p.lastRoundTrip.Load()) < roundTripTimeout
+	return p.servedSince(time.Now().Add(-roundTripTimeout))
+}
+
+func (p *serviceProbe) servedSince(since time.Time) bool {
+	times := p.times()
+	return len(times) > 0 && times[len(times)-1].After(since)
+}
+
+// times returns the ends of all round trips, oldest first. The caller must not modify them.
+func (p *serviceProbe) times() []time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.roundTrips
 }
 
 // runSession sends persistent messages to itself over one connection, until an error occurs.
@@ -88,9 +101,10 @@ func (p *serviceProbe) runSession(ctx context.Context, address string) error {
 		if err != nil {
 			return err
 		}
-		now := time.Now()
-		p.lastRoundTrip.Store(&now)
-		if !sleep.For(ctx, roundTripInterval) {
+		p.mu.Lock()
+		p.roundTrips = append(p.roundTrips, time.Now())
+		p.mu.Unlock()
+		if !sleep.For(ctx, p.interval) {
 			return ctx.Err()
 		}
 	}

@@ -92,8 +92,8 @@ func startTrial(t *testing.T, s scenario) *trial {
 		scenario:   s,
 		cluster:    c,
 		console:    console,
-		client:     startServiceProbe(t, c.StompAddresses()),
-		demoClient: startServiceProbe(t, c.ClientAddresses()),
+		client:     startServiceProbe(t, c.StompAddresses(), roundTripInterval),
+		demoClient: startServiceProbe(t, c.ClientAddresses(), roundTripInterval),
 	}
 }
 
