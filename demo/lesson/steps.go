@@ -8,6 +8,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 )
 
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
@@ -184,23 +185,24 @@ func describeUnrelatedElection(s *Observation) string {
 	return " An unrelated election also took place, as can happen on a busy machine."
 }
 
-// outageDuration formats the duration of the outage that the latest election after the action has ended. It returns ""
-// until a producer has a receipt from the new leader.
+// outageDuration formats the duration of the outage that the latest election after the action has ended. The nodes'
+// records are only for diagnosis, so a lesson does not wait for them.
 func outageDuration(s *Observation) string {
 	for _, o := range slices.Backward(s.Now.Outages) {
-		run := o.FindRun(s.Now.Runs)
-		if o.Epoch > s.AtAction.Epoch && run != nil && run.Heard {
-			return o.ElapsedText(s.Now.At)
+		if o.HasElection() && o.Epoch > s.AtAction.Epoch && !o.DurationUnknown() {
+			return o.DurationText()
 		}
 	}
-	return ""
+	return "an unknown time"
 }
 
 // failoverComplete checks that a producer has received a receipt from the new leader.
 func failoverComplete() Check {
 	return Check{
-		Text:  "the new leader has confirmed a send",
-		Holds: func(s *Observation) bool { return outageDuration(s) != "" },
+		Text: "the new leader has confirmed a send",
+		Holds: func(s *Observation) bool {
+			return slices.ContainsFunc(s.Now.Runs, func(r failover.Run) bool { return r.Epoch > s.AtAction.Epoch && r.Heard })
+		},
 	}
 }
 
