@@ -99,7 +99,7 @@ func describeOutage(s *data.Snapshot, o failover.Outage) string {
 	}
 	switch o.Accuracy {
 	case failover.About:
-		text += " The start is the last record of service."
+		text += " No running node saw the start."
 	case failover.AtLeast:
 		text += " The outage may have started earlier."
 	}

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"baton/demo/lesson"
 	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -16,7 +18,7 @@ import (
 
 // hint returns the line that suggests the next key, or "". A replay shows its keys. A demo leads the user
 // through a tour: kill the leader, replay the failover, restart the node, and start the first lesson.
-// Any other console shows the security warnings in this line.
+// Any other console shows the security warnings in this line, or else a recent outage that the timeline does not name.
 func (p *Page) hint(f page.Frame) string {
 	t := f.Theme
 	key := func(k string) string { return t.Paint(style.Badge, " "+k+" ") }
@@ -26,7 +28,7 @@ func (p *Page) hint(f page.Frame) string {
 	case len(f.Replay) > 0:
 		return p.replayHint(f, key)
 	case !showsTour:
-		return warningsLine(f)
+		return cmp.Or(warningsLine(f), longerOutageLine(f))
 	case f.DialogRows > 0: // the dialog names its own keys
 		return ""
 	}
@@ -44,13 +46,32 @@ func (p *Page) replayHint(f page.Frame, key func(string) string) string {
 	return component.FitSpread(f.W, [2]string{keys, long}, [2]string{keys, short})
 }
 
+// longerOutageLine names the longest outage of the last day, unless that is the newest one. A short outage would
+// otherwise hide the incident before it.
+func longerOutageLine(f page.Frame) string {
+	s := f.Snap
+	longest := s.LastOutage()
+	for i := range s.Outages {
+		o := &s.Outages[i]
+		if s.At.Sub(o.End()) < 24*time.Hour && o.Duration > longest.Elapsed(s.At) {
+			longest = o
+		}
+	}
+	if longest == s.LastOutage() {
+		return ""
+	}
+	ago := textfmt.CoarseDuration(max(0, s.At.Sub(longest.Start)))
+	text := fmt.Sprintf(" A longer outage (%s) began %s ago. Screen 5 lists all.", longest.DurationText(), ago)
+	return component.Cut(text, f.W, f.Theme.Glyphs.Ellipsis)
+}
+
 // warningsLine returns the security warnings, cut to the width of the frame.
 func warningsLine(f page.Frame) string {
 	warnings := securityWarnings(f.Snap)
-	if warnings != "" {
-		warnings = " " + warnings
+	if warnings == "" {
+		return ""
 	}
-	return f.Theme.Paint(style.Warn, component.Cut(warnings, f.W, f.Theme.Glyphs.Ellipsis))
+	return f.Theme.Paint(style.Warn, component.Cut(" "+warnings, f.W, f.Theme.Glyphs.Ellipsis))
 }
 
 // securityWarnings returns the warnings about anonymous access and connections without TLS, or "".

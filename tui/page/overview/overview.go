@@ -200,7 +200,7 @@ func (p *Page) KeyMap() keymap.Map {
 		Keys:        []string{"z"},
 		Label:       "zoom",
 		FooterLabel: label,
-		Help:        "show the last minute, or everything since the start",
+		Help:        "show the last minute, or all that this console saw",
 		InFooter:    true,
 		Run:         keymap.Toggle(&p.zoomedOut),
 	}}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ import (
 	"baton/cmd/batontest"
 	"baton/demo/lesson"
 	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
@@ -29,6 +31,18 @@ func TestGolden(t *testing.T) {
 	}
 	pagetest.GoldenSizes(t, Screen, "activemq", "activemq")
 	pagetest.New(t, Screen, "no-quorum", 80, 24).Send(page.OpenMsg{View: problemsView}).Golden("problems")
+}
+
+func TestShortOutageDoesNotHideALongerOne(t *testing.T) {
+	d := pagetest.New(t, Screen, "attached", 80, 24)
+	s := d.Context.Snap
+	s.Outages = []failover.Outage{
+		{Start: s.At.Add(-48 * time.Hour), Duration: time.Hour},
+		{Start: s.At.Add(-8 * time.Hour), Duration: 21 * time.Second, Accuracy: failover.About},
+	}
+	require.NotContains(t, d.View(), "A longer outage")
+	s.Outages = append(s.Outages, failover.Outage{Start: s.At.Add(-time.Hour), Duration: 44 * time.Millisecond})
+	require.Contains(t, d.View(), "A longer outage (about 21.0 s)")
 }
 
 func TestGoldenSizes(t *testing.T) {
