@@ -65,6 +65,9 @@ func (h *OutageHistory) Observe(s *adminapi.Status, requested, received time.Tim
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if n.fetched.processStart != version.processStart && len(n.periods) > 0 {
+		n.periods[len(n.periods)-1].Restarted = true // the node cannot report this if it has lost its file
+	}
 	n.fetched = version
 	for _, p := range periods {
 		n.add(p)

@@ -117,3 +117,15 @@ func TestOutageHistoryKeepsWhatANodeHasNotSaved(t *testing.T) {
 	h.Observe(statusWith("n1", restarted), time.Time{}, time.Time{}, func() (periods, error) { return nil, errors.New("timeout") })
 	require.Equal(t, []string{"n1 failed: about 18.0 s"}, observePeriods(&h, map[string]periods{"n1": restarted}))
 }
+
+func TestOutageHistoryKnowsOfRestartsThatLostTheFile(t *testing.T) {
+	var h failover.OutageHistory
+	for _, p := range (periods{served(1, 0, 100, ""), served(2, 120, 200, "")}) {
+		for _, node := range []string{"n1", "n2", "n3"} {
+			status := statusWith(node, periods{p})
+			status.StartedAt = p.Start
+			h.Observe(status, time.Time{}, time.Time{}, func() (periods, error) { return periods{p}, nil })
+		}
+	}
+	require.Equal(t, []string{"all nodes went down: about 20.0 s"}, observePeriods(&h, nil))
+}
