@@ -72,7 +72,11 @@ func (o outageTest) force(cause string) string {
 		out := o.run("status")
 		return out.code == 2 && strings.Contains(out.stdout, cause) && strings.Contains(out.stdout, "baton cluster recover --yes")
 	})
-	preview := o.run("cluster", "recover", "--dry-run")
+	var preview outcome
+	await(o.T, "the nodes know that the sessions of killed nodes have expired", func() bool {
+		preview = o.run("cluster", "recover", "--dry-run")
+		return !strings.Contains(preview.stderr, "is running, but the request lacks its status")
+	})
 	require.Zero(o, preview.code, preview.stderr)
 	require.Equal(o, 2, o.run("status").code, "the preview changes nothing")
 	out := o.run("cluster", "recover", "--yes")
