@@ -161,8 +161,8 @@ func watchStoreLimit(ctx context.Context, statuses func() []cluster.NodeStatus, 
 			store := n.Status.Usage.Store
 			isFull := store.Limit > 0 && store.Used >= store.Limit
 			if isFull {
-				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see --store-limit)",
-					humanize.IBytes(uint64(store.Limit))))
+				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see %s)",
+					humanize.IBytes(uint64(store.Limit)), n.Status.Usage.StoreLimitSource()))
 				return
 			}
 		}

@@ -43,6 +43,7 @@ func (r *role) Follow(step election.Step) bool {
 			return p
 		},
 		Backlogged:        r.n.applier.Backlogged,
+		Capacity:          func() int64 { return r.n.store.MeasuredSpace().Capacity() },
 		Snapshots:         r.n.snapshots,
 		ForceSnapshot:     r.Self.Damaged != "",
 		Seal:              r.n.store.Seal,

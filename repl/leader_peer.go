@@ -17,6 +17,7 @@ type peer struct {
 	session  *session          // newest session; nil while disconnected
 	remote   string
 	applied  record.Position
+	capacity int64         // see FollowerStatus.Capacity
 	rtt      time.Duration // latest round-trip time from an append to its ack
 	answered time.Time     // see FollowerStatus.Answered
 	state    tracker.State // state at the last call of updatePeer

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"baton/node/listener"
 	"baton/node/pkg/escape"
 )
@@ -467,9 +469,12 @@ type Clients struct {
 	SpoolBytes int64 `json:"spool_bytes,omitempty"`
 }
 
-// DiskShortage describes a disk whose free space is below the headroom for workers and compaction.
+// DiskShortage describes a disk whose free space is below the headroom for acknowledgements and compaction. A leader
+// counts only the space that a quorum has.
 type DiskShortage struct {
-	HeadroomBytes int64 `json:"headroom_bytes"`
+	// Nodes lists the voters that lack space. Only a leader sets it.
+	Nodes         []string `json:"nodes,omitempty"`
+	HeadroomBytes int64    `json:"headroom_bytes"`
 	// CompactionBytes is the space that an operator must free before the node can compact its log, or 0.
 	CompactionBytes int64 `json:"compaction_bytes,omitempty"`
 }
@@ -523,7 +528,27 @@ type Counters struct {
 // Usage shows how close a node is to its limits. Producers are blocked when a limit is reached.
 type Usage struct {
 	Memory Utilization `json:"memory"` // the ClientMemory budget with the highest utilization
-	Store  Utilization `json:"store"`  // store usage relative to --store-limit, or to the disk size without that flag
+	Store  Utilization `json:"store"`  // queued messages relative to the store limit; only a leader includes the limit of the disks
+	// ConfiguredStoreLimit is the value of --store-limit in bytes, or 0.
+	ConfiguredStoreLimit int64 `json:"configured_store_limit,omitzero"`
+	// LimitingNodes lists the voters whose volumes must grow to raise the store limit. It is empty unless the disks set the limit.
+	LimitingNodes []string `json:"limiting_nodes,omitempty"`
+}
+
+// StoreLimitSource names what sets the store limit, such as "--store-limit" or "the volumes of n1 and n2".
+func (u Usage) StoreLimitSource() string {
+	if len(u.LimitingNodes) == 0 {
+		return "--store-limit"
+	}
+	return Volumes(u.LimitingNodes)
+}
+
+// Volumes names the data volumes of nodes, such as "the volumes of n1 and n2". Without nodes, it names the leader's.
+func Volumes(nodes []string) string {
+	if len(nodes) == 0 {
+		return "the volume of the leader"
+	}
+	return "the " + english.PluralWord(len(nodes), "volume", "") + " of " + english.WordSeries(nodes, "and")
 }
 
 // Utilization is a number of used bytes and their limit.

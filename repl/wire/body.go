@@ -97,6 +97,7 @@ type Append struct {
 type Ack struct {
 	Received, Flushed, Applied record.Position
 	Partial                    uint64 // bytes that have arrived of an incomplete frame
+	Capacity                   int64  // size in bytes that the follower's log can reach; 0 if unknown
 	Backlogged                 bool   // since its last Ack, the follower has delayed an append to apply earlier records
 }
 
@@ -198,7 +199,7 @@ func (a Append) appendTo(b []byte) []byte {
 }
 
 func (a Ack) appendTo(b []byte) []byte {
-	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied), a.Partial)
+	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied), a.Partial, uint64(a.Capacity))
 	if a.Backlogged {
 		return append(b, flagBacklogged)
 	}
@@ -392,6 +393,7 @@ func (d *decoder) readAttach() Attach {
 func (d *decoder) readAck() Ack {
 	a := Ack{Received: d.readPosition(), Flushed: d.readPosition(), Applied: d.readPosition()}
 	a.Partial = d.readUint(8)
+	a.Capacity = int64(d.readUint(8))
 	flags := d.readUint(1)
 	if flags&^flagBacklogged != 0 && d.err == nil {
 		d.err = fmt.Errorf("%w: unknown ack flags %#x", ErrBody, flags)

@@ -8,7 +8,7 @@
 //	offset size  field
 //	     0    4  length of the whole frame, including the header
 //	     4    1  type
-//	     5    1  protocol version (6)
+//	     5    1  protocol version (8)
 //	     6    2  reserved (0)
 //	     8    8  sender's epoch: the leader's epoch, or the follower's sealed epoch
 //	    16    4  CRC of bytes 0..16 and of the body
@@ -33,7 +33,7 @@
 //	   6 Attach       follower  log start, log end, number of epochs (4), epoch and start of each, flags (1)
 //	   7 Position     leader    verdict (1: 1 continue, 2 truncate), flags (1), position, leader's end, commit
 //	   8 Append       leader    commit, then whole batches as package record defines them
-//	   9 Ack          follower  received, flushed, applied, partial, flags (1 byte; 1 = backlogged)
+//	   9 Ack          follower  received, flushed, applied, partial, capacity, flags (1 byte; 1 = backlogged)
 //	  10 Heartbeat    leader    commit, leader's end, time (8, opaque), number of connected followers (2), ID of each,
 //	                            why the leader cannot serve (empty if it can), then its newest service period:
 //	                            number (8), length and idle time (8 each, nanoseconds), cause of its end

@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the protocol version that this package implements.
-const Version = 7
+const Version = 8
 
 // Size limits, in bytes unless noted.
 const (

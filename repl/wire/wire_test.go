@@ -28,7 +28,7 @@ func bodies() []wire.Body {
 		wire.Position{Truncate: true, AckWrites: true, At: 10, LeaderEnd: 20, Commit: 5},
 		wire.Position{At: 11},
 		wire.Append{Commit: 9, Batches: []byte("whole batches")},
-		wire.Ack{Received: 3, Flushed: 2, Applied: 1, Partial: 4},
+		wire.Ack{Received: 3, Flushed: 2, Applied: 1, Partial: 4, Capacity: 5},
 		wire.Heartbeat{Commit: 1, LeaderEnd: 2, Time: -3},
 		wire.HeartbeatAck{Time: 1 << 60},
 		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, ForceSnapshot: true},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
@@ -407,7 +408,7 @@ func (s clusterStatus) printWithin(w io.Writer, width int) error {
 		return err
 	}
 
-	notes := append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.waitingSendsNote(), s.Advice)
+	notes := append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.storeNote(), s.waitingSendsNote(), s.Advice)
 	notes = append(notes, s.configFileNotes()...)
 	for _, note := range notes {
 		if note == "" {
@@ -418,6 +419,23 @@ func (s clusterStatus) printWithin(w io.Writer, width int) error {
 		}
 	}
 	return nil
+}
+
+// storeNote returns the usage of the leader's store, with the effective limit and its source.
+func (s clusterStatus) storeNote() string {
+	for _, n := range s.Nodes {
+		if n.Node != s.Leader || n.Status == nil || n.Status.Usage.Store.Limit == 0 {
+			continue
+		}
+		u := n.Status.Usage
+		note := fmt.Sprintf("Store: %s of %s, limited by %s",
+			humanize.IBytes(uint64(u.Store.Used)), humanize.IBytes(uint64(u.Store.Limit)), escape.Text(u.StoreLimitSource()))
+		if u.Store.Limit < u.ConfiguredStoreLimit {
+			note += ", although store-limit is " + humanize.IBytes(uint64(u.ConfiguredStoreLimit))
+		}
+		return note
+	}
+	return ""
 }
 
 // printParagraph writes an empty line, and then the text wrapped at the width.

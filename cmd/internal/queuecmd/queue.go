@@ -219,5 +219,5 @@ func describeWaitingDeadLetters(n int) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d, because the store has reached --store-limit", n)
+	return fmt.Sprintf("%d, because the store is full", n)
 }

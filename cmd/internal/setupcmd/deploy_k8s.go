@@ -148,9 +148,9 @@ func (d *deployment) printPodWarnings(w io.Writer) {
 	}
 	for _, n := range d.Nodes {
 		limit, _ := bytesize.Parse(n.settings["store-limit"])
-		if limit >= volumeBytes {
+		if limit >= volumeBytes/2 {
 			fmt.Fprintf(w,
-				"warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n",
+				"warning: %s has store-limit: %s, but queues can use only half of its volume of %s; raise --storage, or lower store-limit\n",
 				n.ID, n.settings["store-limit"], k.Storage)
 			break
 		}

@@ -135,6 +135,11 @@ var (
 		"quantile")
 	storeBytes = newDesc("store_bytes",
 		"Size of the data directory in bytes.")
+	storeUsed = newDesc("store_used_bytes",
+		"Size of the queued messages that count toward the store limit, in bytes. Reported by the leader only.")
+	storeLimit = newDesc("store_limit_bytes",
+		"Effective store limit in bytes. The source is store-limit or disks. Reported by the leader only.",
+		"source")
 	logDropped = newDesc("log_lines_dropped_total",
 		"Total number of log lines dropped because the log output was too slow.")
 	certificate = newDesc("certificate_expiry_seconds",
@@ -245,6 +250,14 @@ func collectStore(out output, s *adminapi.Status) {
 
 	if s.Process.StoreBytes > 0 {
 		out.gauge(storeBytes, float64(s.Process.StoreBytes))
+	}
+	if s.Role == adminapi.RoleLeader && s.Usage.Store.Limit > 0 {
+		source := "store-limit"
+		if len(s.Usage.LimitingNodes) > 0 {
+			source = "disks"
+		}
+		out.gauge(storeUsed, float64(s.Usage.Store.Used))
+		out.gauge(storeLimit, float64(s.Usage.Store.Limit), source)
 	}
 	if s.Process.DiskSize > 0 {
 		out.gauge(diskSize, float64(s.Process.DiskSize))

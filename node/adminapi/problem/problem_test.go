@@ -413,7 +413,7 @@ func TestIncidents(t *testing.T) {
 			"the store is full | baton schedule list"},
 		"waiting dead letters": {once(func(c *cluster) {
 			c.setQueue(adminapi.Queue{Name: "q", Depth: 2, Consumers: 1, WaitingDeadLetters: 2})
-		}), "WARN dead-letters-waiting q | dead letters waiting for 40s: 2 messages; the store has reached --store-limit | " +
+		}), "WARN dead-letters-waiting q | dead letters waiting for 40s: 2 messages; the store is full | " +
 			"baton queue info q"},
 		"abandoned durable subscription": {once(func(c *cluster) {
 			c.setQueue(adminapi.Queue{Name: "durable:app:s", Depth: 2, Full: "2 messages (limit 2)"})

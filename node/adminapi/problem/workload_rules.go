@@ -117,7 +117,7 @@ func (f *finder) addOmittedSymptoms(leader *adminapi.Status) {
 // addSymptom adds the problem for a symptom of a destination or a transaction.
 func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
 	p := symptomProblem(symptom)
-	setSymptomRemedy(&p, symptom)
+	f.setSymptomRemedy(&p, symptom)
 	client, name, isSubscription := destination.ParseLabel(symptom.Name)
 	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
 	if isSubscription && mayBeAbandoned {
@@ -192,7 +192,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		if symptom.Others > 0 {
 			detail += " here and in " + textfmt.Count(symptom.Others, "other queue")
 		}
-		detail += "; the store has reached --store-limit"
+		detail += "; the store is full"
 	case SchedulesWaiting:
 		detail = ": " + escape.Name(symptom.Name)
 		if symptom.Others > 0 {
@@ -223,7 +223,7 @@ func describeDeadLettering(symptom adminapi.Symptom) string {
 }
 
 // setSymptomRemedy sets p.Remedy for a symptom. It replaces p.Command if a more specific one exists.
-func setSymptomRemedy(p *Problem, symptom adminapi.Symptom) {
+func (f *finder) setSymptomRemedy(p *Problem, symptom adminapi.Symptom) {
 	switch p.Kind {
 	case QueueFull:
 		p.Remedy = "Drain the queue, or raise its limit. " + reloadAdvice
@@ -253,8 +253,7 @@ func setSymptomRemedy(p *Problem, symptom adminapi.Symptom) {
 	case QueueAlarm:
 		p.Remedy = "Check the queue's consumers."
 	case DeadLettersWaiting:
-		p.Remedy = "Consume messages, raise store-limit, or purge unneeded messages. " +
-			"The dead letters then move by themselves. " + reloadAdvice
+		p.Remedy = "Consume or purge messages, or " + storeLimitAdvice(f.leader.Usage) + " The dead letters then move by themselves."
 	case SchedulesWaiting:
 		p.Remedy = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss. " +
 			reloadAdvice

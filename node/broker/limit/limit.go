@@ -5,9 +5,12 @@ import "fmt"
 // Fixed is the setting of a limit that is not configurable.
 const Fixed = "(fixed)"
 
+// Disks is the setting of a store limit that follows from the size of the disks.
+const Disks = "the disk space"
+
 // An Error means that a client has exceeded a limit. Its text can be sent to that client.
 type Error struct {
-	Setting string // flag or policy key, such as "--max-body" or "limits.messages"; or Fixed
+	Setting string // flag or policy key, such as "--max-body" or "limits.messages"; or Fixed or Disks
 	Err     error
 	// Temporary is true if the same request can succeed later, because other requests use up the limit.
 	Temporary bool

@@ -14,7 +14,7 @@ var (
 	ErrNoQuorum = errors.New("no quorum: not enough replicas confirmed in time; the outcome is in doubt")
 	// ErrDiskFull is reported by a Proposer when the leader's disk has space only for
 	// acknowledgements. Nothing was stored.
-	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free space on the leader's disk, then try again")
+	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free disk space, then try again")
 	// ErrBusy is reported by a Proposer when too many batches are uncommitted or a leadership
 	// transfer is in progress. Nothing was stored.
 	ErrBusy = errors.New("the leader is busy: nothing was stored; try again later")

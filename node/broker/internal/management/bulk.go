@@ -157,7 +157,7 @@ func (w *bulkOperation) flushMoves() {
 func (w *bulkOperation) cancelMoves(cause error) {
 	reason := "some messages cannot be stored: " + cause.Error()
 	if errors.Is(cause, brokererr.ErrFull) {
-		reason = "the disk is full, or some messages share their body with other copies and the store has reached --store-limit; " +
+		reason = "the disk is full, or some messages share their body with other copies and the store is full; " +
 			"consume or purge messages first"
 	}
 	for _, x := range w.sources {
