@@ -311,6 +311,7 @@ func describeMetrics(t *testing.T) (list []metric) {
 	const status = `{
 		"role": "leader",
 		"process": {"store_bytes": 1, "disk_free_bytes": 1, "disk_size_bytes": 1},
+		"usage": {"store": {"limit": 1}},
 		"zookeeper": {"ensemble": [{"address": "zk1:2181"}]},
 		"users": {},
 		"config_file": {},

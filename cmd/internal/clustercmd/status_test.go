@@ -28,6 +28,17 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 	require.Contains(t, s.versionNote(), "incompatible version of Baton: 1")
 }
 
+func TestStatusShowsTheEffectiveStoreLimit(t *testing.T) {
+	leader := &adminapi.Status{}
+	leader.Usage = adminapi.Usage{Store: adminapi.Utilization{Used: 12 << 20, Limit: 80 << 20}, ConfiguredStoreLimit: 80 << 20}
+	s := clusterStatus{Nodes: []nodeStatus{{Node: "n1", Status: leader}}}
+	s.Leader = "n1"
+	require.Equal(t, "Store: 12 MiB of 80 MiB, limited by --store-limit", s.storeNote())
+	leader.Usage.Store.Limit = 30 << 20
+	leader.Usage.LimitingNodes = []string{"n2", "n3"}
+	require.Equal(t, "Store: 12 MiB of 30 MiB, limited by the volumes of n2 and n3, although store-limit is 80 MiB", s.storeNote())
+}
+
 // The status reports anonymous access even if only a follower has loaded the anonymous user.
 func TestStatusShowsAnonymousAccess(t *testing.T) {
 	leader, follower := &adminapi.Users{}, &adminapi.Users{}

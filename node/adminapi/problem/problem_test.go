@@ -587,6 +587,14 @@ func TestFindLocal(t *testing.T) {
 		describe(problem.FindLocal(c.n1)))
 }
 
+func TestLeaderNamesTheFollowersThatLackSpace(t *testing.T) {
+	s := newCluster().n1
+	s.DiskShortage = adminapi.DiskShortage{Nodes: []string{"n2", "n3"}, HeadroomBytes: 256 << 20}
+	problems := problem.FindLocal(s)
+	require.Regexp(t, "disk full on n2 and n3.*workers wait", describe(problems))
+	require.Contains(t, problems[0].Remedy, "Enlarge the volumes of n2 and n3")
+}
+
 func TestFillingDiskDoesNotHideAFullStore(t *testing.T) {
 	s := newCluster().n1
 	s.Process = adminapi.Process{DiskSize: 10 << 30, DiskFree: new(uint64(1 << 20))}
