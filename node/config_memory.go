@@ -9,7 +9,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-// This file divides Limits.Memory. Clients may use 82/128 of it. The remainder is for the log
+// This file divides Limits.Memory. Clients may use 84/128 of it. The remainder is for the log
 // buffers, the index, the admin API and garbage; see operations/sizing.md in the manual.
 
 // MemoryMin is the smallest valid value of [Limits.Memory], in bytes.
@@ -21,12 +21,13 @@ const assumedMemory = 4 << 30
 // Limits.Memory consists of memoryParts equal parts. Each constant below is a number of such parts.
 const (
 	memoryParts = 128
-	clientParts = 82 // the bound for Limits.clientMemory
+	clientParts = 84 // the bound for Limits.clientMemory
 
 	// The shares; see package limit.
 	bodyParts        = 8
 	outputParts      = 8
 	topicParts       = 8
+	replyParts       = 2
 	connectionParts  = 5
 	batchParts       = 2
 	transactionParts = 4
@@ -70,6 +71,7 @@ func (l Limits) withMemoryDefaults(ceiling Limits) Limits {
 	s.BodyMemory = cmp.Or(s.BodyMemory, bodyParts*part)
 	s.OutputMemory = cmp.Or(s.OutputMemory, outputParts*part)
 	b.MemoryBytes = cmp.Or(b.MemoryBytes, topicParts*part)
+	b.ReplyBytes = cmp.Or(b.ReplyBytes, replyParts*part)
 	b.ConnectionBytes = cmp.Or(b.ConnectionBytes, connectionParts*part)
 	b.BatchReserve = cmp.Or(b.BatchReserve, batchParts*part)
 	b.TransactionMemory = cmp.Or(b.TransactionMemory, transactionParts*part)
@@ -116,7 +118,7 @@ func memoryFor(n, parts int64) string {
 // already be applied.
 func (l Limits) clientMemory() int64 {
 	s, b := &l.Server, &l.Broker
-	shares := s.BodyMemory + s.OutputMemory + b.MemoryBytes + b.ConnectionBytes + b.BatchReserve +
+	shares := s.BodyMemory + s.OutputMemory + b.MemoryBytes + b.ReplyBytes + b.ConnectionBytes + b.BatchReserve +
 		b.TransactionMemory + b.ProposalBytes + b.WaitingBytes + b.SelectorBytes
 	growingBody := connector.BodyCopies * l.Body // one body without content-length may exceed its share
 	appliedTransaction := applyFactor * b.TransactionBytes

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -395,6 +396,10 @@ func TestReplyToTemporaryQueueIsDroppedAfterFailover(t *testing.T) {
 	f := nextMessage(t, answers)
 	require.Equal(t, "question", string(f.Body))
 	require.NoError(t, answers.Request("SEND", "dropped answer", "destination:"+f.Get("reply-to")))
+	for _, rest := range []string{"", ",/queue/audit", " --header AMQ_SCHEDULED_DELAY=1"} {
+		o := baton(t, "answer", strings.Fields("send "+f.Get("reply-to")+rest+" "+c.CLIFlags())...)
+		require.Contains(t, o.stderr, "the temporary destination does not exist", "an operator learns that nobody receives the message")
+	}
 	ackOf(t, answers, f)
 
 	asks = connect(t, c)
@@ -403,6 +408,6 @@ func TestReplyToTemporaryQueueIsDroppedAfterFailover(t *testing.T) {
 		"baton-dedup-id:q2"))
 	again := nextMessage(t, answers)
 	require.NotEqual(t, f.Get("reply-to"), again.Get("reply-to"))
-	require.NoError(t, answers.Request("SEND", "answer", "destination:"+again.Get("reply-to")))
+	require.Contains(t, baton(t, "answer", strings.Fields("send "+again.Get("reply-to")+" "+c.CLIFlags())...).stderr, "1 sent")
 	require.Equal(t, "answer", string(nextMessage(t, asks).Body))
 }

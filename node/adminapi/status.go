@@ -500,6 +500,7 @@ type ClientMemory struct {
 	Connections int64 `json:"connections"`
 
 	Batches      int64 `json:"batches"` // deliveries that complete a batch while Connections is short
+	Replies      int64 `json:"replies"` // replies that are kept for missing temporary queues
 	Bodies       int64 `json:"bodies"`  // large message bodies being received
 	Transactions int64 `json:"transactions"`
 	Outputs      int64 `json:"outputs"` // buffered output in excess of 16 KiB per client

@@ -293,9 +293,9 @@ func TestScheduleToTemporaryDestination(t *testing.T) {
 			c.sess.Advisories.StopAll()
 			c.sess.Temporaries.DeleteAll()
 			batontest.AdvanceClock(time.Hour)
-			require.Equal(t, 1, log.Depth("DLQ"))
+			require.Zero(t, log.Depth("DLQ"))
+			require.EqualValues(t, 1, b.Stats().Dropped)
 			require.Zero(t, log.Depth(destination.Schedule), "the series ends with its destination")
-			require.ErrorIs(t, c.sess.Schedules.Send(destinations(t, "/remote-temp-queue/gone"), m, plan, "", ""), broker.ErrNoTemporary)
 
 			user := attach(t, b)
 			user.sess.Identity.SetUser("shop", "", prefixPermissions{})

@@ -20,6 +20,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
 	"baton/node/broker"
+	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/sleep"
@@ -309,7 +310,7 @@ func SendCommand() *cobra.Command {
 			if err := checkHeaderNames(headers); err != nil {
 				return err
 			}
-			to, err := parseDestination("QUEUE", args[0], forSend)
+			to, err := parseDestinations("QUEUE", args[0], forSend)
 			if err != nil {
 				return err
 			}
@@ -318,6 +319,8 @@ func SendCommand() *cobra.Command {
 				return err
 			}
 			defer source.Close()
+			// Without the shovel extension, the broker confirms a message for a missing temporary destination.
+			f.shovel = slices.ContainsFunc(to, destination.Destination.Temporary)
 			if input.flag == "load" {
 				f.shovel = true
 				if !cmd.Flags().Changed("content-type") {
@@ -334,7 +337,7 @@ func SendCommand() *cobra.Command {
 			s := sender{
 				conn:    conn,
 				stream:  conn.NewStream(window),
-				to:      to,
+				to:      destination.Join(to),
 				headers: headersFromFlags(headers, contentType, nonPersistent),
 				timeout: f.timeout,
 			}

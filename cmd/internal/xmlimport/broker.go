@@ -65,6 +65,7 @@ const (
 		"It rejects selector extensions such as XPATH, a send to a name with a wildcard, and an operation beyond its limits. " +
 		"It also rejects Jolokia operations, an invalid scheduler request, a selector that concatenates strings, " +
 		"and a schedule for a composite destination with a temporary part. It can disconnect a client that does not read. " +
+		"It confirms and drops a reply to a deleted temporary destination. " +
 		"If applications depend on these, see baton help activemq-differences."
 	jmsClientsDiffer = "Baton closes a JMS connection with maxInactivityDuration=0 that is still unused after 30 seconds. " +
 		"Call start on such a connection. Baton also rejects a queue whose name starts with topic://, and OpenWire versions below 10. " +

@@ -54,6 +54,7 @@ var breakingDifferences = map[string]struct {
 	"jolokia-operations":                   {always, "Jolokia operations"},
 	"scheduler-invalid-request":            {always, "scheduler request"},
 	"schedule-temporary-composite":         {always, "composite destination with a temporary part"},
+	"reply-to-absent-requester":            {always, "confirms and drops a reply"},
 	"selector-java-types":                  {always, "concatenates strings"},
 	"stalled-client-memory":                {always, "does not read"},
 	"heartbeat-connector-options":          {withOpenWire, "inactivity check"},

@@ -116,7 +116,7 @@ var (
 		"Total number of slow topic subscribers disconnected by policy since this node became leader.")
 	clientBytes = newDesc("client_memory_bytes",
 		"Memory used for clients in bytes, by share of --memory: "+
-			"connections, batches, bodies, transactions, outputs, topics, proposals, waiting or selectors.",
+			"connections, batches, bodies, transactions, outputs, topics, replies, proposals, waiting or selectors.",
 		"use")
 	spoolBytes = newDesc("transaction_spool_bytes",
 		"Disk space in bytes for the messages of transactions that do not fit in memory.")
@@ -328,6 +328,7 @@ func memoryByUse(m adminapi.ClientMemory) map[string]int64 {
 	return map[string]int64{
 		"connections":  m.Connections,
 		"batches":      m.Batches,
+		"replies":      m.Replies,
 		"bodies":       m.Bodies,
 		"transactions": m.Transactions,
 		"outputs":      m.Outputs,

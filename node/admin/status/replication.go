@@ -112,6 +112,7 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 			Transactions: b.TransactionBytes,
 			Outputs:      s.OutputBytes,
 			Topics:       b.MemoryBytes,
+			Replies:      b.ReplyBytes,
 			Proposals:    b.ProposalBytes,
 			Waiting:      b.WaitingBytes,
 			Selectors:    b.SelectorBytes,

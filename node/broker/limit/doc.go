@@ -23,6 +23,7 @@
 //     pauses at three quarters. At the limit, the operation fails.
 //   - "batches" covers further deliveries to one paused consumer at a time, so that it can complete a batch
 //     of acknowledgements. At the limit, the consumer waits for the acknowledgements of others.
+//   - "replies" covers the replies that are kept for missing temporary queues.
 //   - "topics" covers topics and temporary queues. A message counts once, plus about 200 bytes per
 //     further subscriber. At the limit, a topic applies its slow-subscriber policy, and a temporary queue
 //     rejects the send.

@@ -58,9 +58,12 @@ func TestRequestAndReply(t *testing.T) {
 		})
 
 		asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second, OperationType: 1})
-		news.wantAdvisory(second, 1)
 		asks.nc.Close()
 		news.wantAdvisory(reply, 1)
+		answers.wantNoAdvisory() // an unacknowledged request names the second queue
+		requests.closeConsumer(0)
+		advanceClock(12 * time.Second)
+		news.wantAdvisory(second, 1)
 	})
 }
 

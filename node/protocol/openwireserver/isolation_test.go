@@ -113,6 +113,7 @@ func TestTemporaryNameBelongsToItsUser(t *testing.T) {
 			shop := c.login("shop", "ID:shop:1")
 			replies := shop.createTemporary()
 			disconnect(c, shop)
+			c.login("service", "ID:early").send(replies, "kept")
 
 			for _, user := range []string{"none", "rival", "service"} {
 				for _, id := range []string{"ID:shop:1", "ID:shop"} {
@@ -128,11 +129,12 @@ func TestTemporaryNameBelongsToItsUser(t *testing.T) {
 			}
 			rival := c.login("rival", "ID:rival")
 			rival.wantException("SecurityException", rival.messageWithReplyTo(queue("orders"), replies))
+			rival.wantException("SecurityException", rival.message(replies, "forged"))
 
 			shop = c.login("shop", "ID:shop:1")
 			from := shop.consume(shop.createTemporary(), nil)
 			c.login("service", "ID:service").send(replies, "reply")
-			from.want("reply")
+			from.want("kept", "reply")
 			require.Empty(t, c.broker.Admin().DurableSubscriptions(), "a claim is not listed as a subscription")
 		})
 	}
@@ -176,6 +178,10 @@ func TestReceiverOfReplyMayAnswerIt(t *testing.T) {
 		advisories.wantAdvisory(answers, 0)
 		shop.send(answers, "answer")
 		service.consume(answers, nil).want("answer")
+
+		shop.consume(replies, nil).dispatched()
+		service.mustRequest(&openwire.RemoveInfo{ObjectID: &service.id})
+		shop.send(answers, "the invitation outlasts the queue")
 	})
 }
 

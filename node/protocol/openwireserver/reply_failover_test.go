@@ -2,7 +2,6 @@ package openwireserver_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -57,89 +56,63 @@ func (x *replyTest) generateDeletedQueue(t *testing.T) openwire.Destination {
 	return convert.Destination(d.String())
 }
 
-func (x *replyTest) wantImmediateRefusal(t *testing.T, to openwire.Destination) {
-	t.Helper()
-	began := time.Now()
-	x.responder.wantException("InvalidDestinationException", x.responder.message(to, "reply"))
-	require.Less(t, time.Since(began), time.Second)
-}
-
-func TestReplyToLostQueueIsDropped(t *testing.T) {
+func TestReplyToMissingDestinationIsConfirmedAndCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		x := newReplyTest(t)
 		c := x.responder
-		c.send(x.stompQueue, "reply")
+		missing := []openwire.Destination{x.stompQueue, x.jmsQueue, x.generateDeletedQueue(t), convert.Destination("/remote-temp-topic/ID:c:1")}
+		began := time.Now()
+		for n, to := range missing {
+			c.send(to, "reply")
 
-		delayed := c.message(x.stompQueue, "reply")
-		delayed.Properties = primitive.AppendMapUTF8(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1000)}})
-		c.mustRequest(delayed)
+			delayed := c.message(to, "reply")
+			delayed.Properties = primitive.AppendMapUTF8(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1000)}})
+			c.mustRequest(delayed)
 
-		for i, operation := range []int8{onePhase, rollback} {
-			transacted := c.message(x.stompQueue, "reply")
-			transacted.TransactionID = begin(c, int64(i+1))
-			c.mustRequest(transacted)
-			require.IsType(t, &openwire.Response{}, finish(c, transacted.TransactionID, operation))
+			for i, operation := range []int8{onePhase, rollback} {
+				transacted := c.message(to, "reply")
+				transacted.TransactionID = begin(c, int64(2*n+i+1))
+				c.mustRequest(transacted)
+				require.IsType(t, &openwire.Response{}, finish(c, transacted.TransactionID, operation))
+			}
+
+			c.send(queue("audit,temp-queue://"+to.PhysicalName), "reply")
 		}
+		require.Less(t, time.Since(began), time.Second)
 
-		c.send(queue("audit,temp-queue://"+x.stompQueue.PhysicalName), "reply")
-		synctest.Wait()
-		require.Equal(t, 1, x.log.Depth("audit"))
+		advanceClock(12 * time.Second)
+		require.Equal(t, len(missing), x.log.Depth("audit"))
 		require.Equal(t, 2, x.log.Depth("requests"))
-		require.EqualValues(t, 4, x.broker.Stats().Dropped)
-
-		x.wantImmediateRefusal(t, x.generateDeletedQueue(t))
-		x.wantImmediateRefusal(t, convert.Destination("/remote-temp-queue/ID-unknown"))
+		require.Zero(t, x.log.Depth("DLQ"))
+		require.EqualValues(t, 4*len(missing), x.broker.Stats().Dropped)
 	})
 }
 
-func TestReplyToDeletedQueueDoesNotWait(t *testing.T) {
-	memnet.Run(t, "deleted under this leader", func(t *testing.T) {
-		x := newReplyTest(t)
-		requester := dial(t, x.address, nil)
-		d := requester.createTemporary()
-		requester.mustRequest(&openwire.DestinationInfo{Destination: d, OperationType: convert.DestinationRemove})
-		x.wantImmediateRefusal(t, d)
-	})
-	memnet.Run(t, "not restored by its owner", func(t *testing.T) {
-		x := newReplyTest(t)
-		requester := dial(t, x.address, asReconnect(x.requester))
-		time.AfterFunc(time.Millisecond, func() { requester.write(&openwire.SessionInfo{}) }) // while the reply waits
-		x.wantImmediateRefusal(t, x.jmsQueue)
-	})
-}
-
-func TestAcknowledgementFollowsWaitingReply(t *testing.T) {
+func TestRequesterReceivesKeptReplyAfterFailover(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		x := newReplyTest(t)
-		requests := x.responder.consume(queue("requests"), nil)
-		requests.dispatched()
-		last := requests.dispatched().Message.MessageID
-		x.responder.write(x.responder.message(x.jmsQueue, "reply"))
-		x.responder.write(&openwire.MessageAck{ConsumerID: requests.info.ConsumerID, AckType: standard, LastMessageID: last})
-
+		x.responder.send(x.jmsQueue, "reply")
+		x.responder.sendInXA(x.jmsQueue, "xa")
+		for _, operation := range []int8{prepare, commit} {
+			require.IsType(t, &openwire.IntegerResponse{}, finish(x.responder, branch, operation))
+		}
+		advanceClock(9 * time.Second)
 		requester := dial(t, x.address, asReconnect(x.requester))
-		requester.mustRequest(&openwire.DestinationInfo{Destination: temporary(requester, 9)})
-		advanceClock(5 * time.Second)
-		require.Equal(t, 2, x.log.Depth("requests"))
-
 		requester.mustRequest(&openwire.DestinationInfo{Destination: x.jmsQueue})
-		requester.consume(x.jmsQueue, nil).want("reply")
-		synctest.Wait()
-		require.Zero(t, x.log.Depth("requests"))
+		requester.consume(x.jmsQueue, nil).want("reply", "xa")
 	})
 }
 
-func TestInheritedReplyAddressIsAnnounced(t *testing.T) {
+func TestMissingReplyAddressIsAnnounced(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		x := newReplyTest(t)
 		deleted := x.generateDeletedQueue(t)
 		x.responder.mustRequest(x.responder.messageWithReplyTo(queue("requests"), deleted))
 		tracker := x.responder.listen()
 		requests := x.responder.consume(queue("requests"), nil)
-		for _, d := range []openwire.Destination{x.stompQueue, x.jmsQueue} {
+		for _, d := range []openwire.Destination{x.stompQueue, x.jmsQueue, deleted} {
 			tracker.wantAdvisory(d, convert.DestinationAdd)
 			require.Equal(t, d, requests.dispatched().Message.ReplyTo)
 		}
-		require.Equal(t, deleted, requests.dispatched().Message.ReplyTo)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -117,7 +116,7 @@ func TestAuthorization(t *testing.T) {
 			{"SEND;destination:/queue/secret;destination:/queue/out", send + "/queue/secret"},
 			{"SEND;destination:/queue/out.first;destination:/queue/secret", ""}, // the first destination header is used
 			{"SEND;destination:/queue/out.first;reply-to:/queue/out;reply-to:/queue/secret", ""},
-			{"SEND;destination:/remote-temp-queue/secret", "temporary destination does not exist"},
+			{"SEND;destination:/remote-temp-queue/secret", ""},
 			{"SEND;destination:/queue/out?a=b", "options after a question mark"},
 			{"SEND;destination:queue://secret", send + "/queue/queue://secret"},
 			{"BEGIN;transaction:t", ""},
@@ -548,25 +547,5 @@ func TestUsersAreIsolated(t *testing.T) {
 		rival.wantError("permission denied")
 		require.NoError(t, service.Write("SEND", "reply", "destination:"+replyTo))
 		shop.wantBodies("reply")
-	})
-}
-
-// After a failover, a STOMP reply waits until the JMS client has recreated its temporary queue.
-func TestReplyWaitsForRecreatedTemporaryQueue(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		var b *broker.Broker
-		_, address := startUnbuffered(t, func(cfg *config) { b = cfg.Broker })
-		c := dialRaw(t, address)
-		c.connect("1.2")
-		c.frame("SEND", "destination:/remote-temp-queue/ID:shop:1", "receipt:r")
-		synctest.Wait()
-		owner := b.NewSession(nil)
-		require.NoError(t, owner.Temporaries.Create(destination.Destination{
-			Kind: destination.RemoteTempQueue,
-			Name: "ID:shop:1",
-		}))
-		c.wantReceipt("r")
-		owner.Advisories.StopAll()
-		owner.Temporaries.DeleteAll()
 	})
 }

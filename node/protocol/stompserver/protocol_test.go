@@ -102,7 +102,6 @@ func TestRefusals(t *testing.T) {
 			{"NACK", "id:1-1", "no unacknowledged message"},
 			{"SEND", "a:b", "empty or 'null' Destination"},
 			{"SEND", "destination:/q", "the prefix must be /queue/"},
-			{"SEND", "destination:/remote-temp-queue/t", "temporary destination does not exist"},
 			{"SEND", "destination:/queue/", "empty"},
 			{"SEND", "destination:/queue/a,/b", "the prefix must be /queue/"},
 			{"SEND", "destination:/queue/a,/queue/b.*", "wildcards are not allowed"},

@@ -238,7 +238,7 @@ func TestTemporaryQueue(t *testing.T) {
 		asker.post("/queue/work", "question", "reply-to:/temp-queue/mine", "correlation-id:7")
 		f := server.wantBodies("question")[0]
 		to := f.Get("reply-to")
-		require.Regexp(t, "^/remote-temp-queue/ID-test-[0-9]+-[A-Z2-7]{26}$", to)
+		require.Regexp(t, "^/remote-temp-queue/ID-[A-Z2-7]{26}$", to)
 		require.Equal(t, "7", f.Get("correlation-id"))
 		server.post(to, "answer")
 		answer := asker.wantBodies("answer")[0]
@@ -261,7 +261,8 @@ func TestTemporaryQueue(t *testing.T) {
 		asker.listen("later", "/temp-queue/later")
 		asker.wantBodies("early")
 		server.frame("SEND", "destination:"+strings.Replace(later, "queue", "topic", 1), "receipt:r")
-		server.wantError("temporary destination does not exist")
+		server.wantReceipt("r")
+		asker.wantSilence()
 
 		// The queue is deleted with its connection.
 		asker.frame("DISCONNECT", "receipt:d")
@@ -269,7 +270,8 @@ func TestTemporaryQueue(t *testing.T) {
 		asker.wantClosed()
 		eventually(t, "the temporary queue is gone", func() bool { return b.Stats().MemoryBytes == 0 })
 		server.frame("SEND", "destination:"+to, "receipt:r")
-		require.Equal(t, "r", server.wantError("the connection that created it may have closed").Get("receipt-id"))
+		server.wantReceipt("r")
+		eventually(t, "both replies are counted", func() bool { return b.Stats().Dropped == 2 })
 		require.Len(t, log.Queues(), 1)
 	})
 }

@@ -32,16 +32,14 @@ func TestTransactionSurvivesAReplyToADeletedQueue(t *testing.T) {
 		responder.frame("SEND", "transaction:t", "destination:"+replyTo)
 		responder.frame("SEND", "transaction:t", "destination:"+replyTo, "AMQ_SCHEDULED_DELAY:1")
 		responder.frame("SEND", "transaction:t", "destination:"+replyTo, "receipt:reply")
-		require.Equal(t, "reply", responder.wantError("does not exist").Get("receipt-id"))
+		responder.wantReceipt("reply")
+		responder.frame("SEND", "transaction:t", "destination:"+replyTo+",/queue/audit")
 		responder.frame("COMMIT", "transaction:t", "receipt:r")
 		responder.wantReceipt("r")
-
-		// A commit must not omit the copy for a queue.
-		responder.frame("BEGIN", "transaction:t")
-		responder.frame("SEND", "transaction:t", "destination:"+replyTo+",/queue/audit")
-		responder.wantError("does not exist")
-		responder.frame("COMMIT", "transaction:t", "receipt:r")
-		responder.wantError("rolled back")
+		requester = dialRaw(t, address)
+		requester.connect("1.2")
+		requester.listen("audit", "/queue/audit")
+		requester.wantBodies("")
 	})
 }
 

@@ -75,6 +75,7 @@ class Destinations extends Programs {
             try {
                 answering.send(server.createMessage());
                 same(true, System.nanoTime() < until, "it is refused at last");
+                Thread.sleep(SOON);
             } catch (InvalidDestinationException e) {
                 return;
             } catch (DestinationDoesNotExistException e) {

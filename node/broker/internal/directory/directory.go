@@ -25,8 +25,9 @@ import (
 // watchers. It is safe for concurrent use.
 //
 // A destination exists while it has a reference. A queue is referenced by its dispatcher, and a
-// temporary destination by its owner. A topic is referenced by its declaration, its counters, and
-// each subscription and producer. Only the first message to a destination changes the directory.
+// temporary destination by its owner and by each connection that has received it as a reply address.
+// A topic is referenced by its declaration, its counters, and each subscription and producer.
+// Only the first message to a destination changes the directory.
 type Directory struct {
 	watchersMax int
 	byKind      [destinationKinds]history
@@ -258,6 +259,17 @@ func (dir *Directory) Contains(d destination.Destination) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.entries[d.Name] != nil
+}
+
+// Audience returns the audience of a listed temporary destination, or nil.
+func (dir *Directory) Audience(d destination.Destination) *access.Audience {
+	h := &dir.byKind[d.Kind]
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if e := h.entries[d.Name]; e != nil {
+		return e.audience
+	}
+	return nil
 }
 
 // Names returns the names of the destinations of one kind, in any order.

@@ -64,6 +64,15 @@ func (v *Viewer) Refresh(p access.Permissions) {
 	}
 }
 
+// Flush calls the wake functions of the viewer's direct watchers, so that they have read all earlier changes.
+func (v *Viewer) Flush() {
+	for _, w := range v.listWatchers() {
+		if w.direct {
+			w.wake()
+		}
+	}
+}
+
 func (v *Viewer) listWatchers() []*Watcher {
 	v.mu.Lock()
 	defer v.mu.Unlock()

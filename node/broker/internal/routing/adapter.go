@@ -91,6 +91,11 @@ func (a Adapter) NewFilter(name string) deadletter.Filter {
 	return a.gate.hub.Durables.NewFilter(a.gate.hub.Term.Context(), name)
 }
 
+// IsMissingTemporary implements scheduler.Queues.
+func (a Adapter) IsMissingTemporary(d destination.Destination) bool {
+	return a.gate.hub.Temporaries.IsMissing(d)
+}
+
 // MarkIfRouted records that m may not have passed the routes of its original destination. It does nothing if
 // that destination has no route.
 func (a Adapter) MarkIfRouted(m *record.Message) {

@@ -286,6 +286,14 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 		return due.err
 	}
 	due.next = due.plan.Fire(time.UnixMilli(due.Deadline), due.now)
+	to, err := destination.Parse(due.plan.To)
+	if err != nil {
+		return err
+	}
+	ownerMayReconnect := due.now.Sub(sc.term.Began()) <= term.ReconnectGrace
+	if !ownerMayReconnect && sc.queues.IsMissingTemporary(to[0]) { // a series ends with its destination
+		due.next.Plans = nil
+	}
 	plans := due.next.Plans
 	if !due.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
 		return due.appendReschedule(batch.Proposal(), plans[:1], func() error {
@@ -297,10 +305,6 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 		if !due.next.Send {
 			return nil
 		}
-		to, err := destination.Parse(due.plan.To)
-		if err != nil {
-			return err
-		}
 		m := due.outgoingMessage(sc.term)
 		recurs := len(plans) > 0
 		return batch.Send(to, &m, recurs, w)
@@ -308,8 +312,8 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 }
 
 // appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
-// destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
-// destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
+// destination. Its next occurrences are kept if they fit into the same batch.
+// If nothing can be stored, the message stays in the schedule. appendDeadLetter
 // returns ErrFull if the message recurs and the store is full.
 func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, cause error) error {
 	letter, target, keepsLetter := sc.buildDeadLetter(due, cause)
@@ -324,10 +328,6 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, ca
 		return due.appendReschedule(batch.Proposal(), occurrences, storeLetter)
 	}
 
-	ownerMayReconnect := due.now.Sub(sc.term.Began()) <= term.ReconnectGrace
-	if errors.Is(cause, brokererr.ErrNoTemporary) && !ownerMayReconnect {
-		due.next.Plans = nil
-	}
 	err := add(due.next.Plans)
 	if errors.Is(err, brokererr.ErrFull) {
 		return err

@@ -75,6 +75,8 @@ type Queues interface {
 	Policy(d destination.Destination) *policy.Policy
 	// MarkIfRouted marks m as unrouted if its original queue has a route.
 	MarkIfRouted(m *record.Message)
+	// IsMissingTemporary reports whether d is a temporary destination that does not exist.
+	IsMissingTemporary(d destination.Destination) bool
 }
 
 // An Expirer removes expired messages; see deadletter.Mover.

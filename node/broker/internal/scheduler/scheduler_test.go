@@ -19,6 +19,7 @@ import (
 // core reports the times of sends and expiries.
 type core struct{ sent, expired chan time.Time }
 
+func (core) IsMissingTemporary(destination.Destination) bool          { return false }
 func (core) CheckSend(destination.Destination, *record.Message) error { return nil }
 func (core) NewWaiter(chan struct{}) scheduler.Waiter                 { return nil }
 func (c core) NewBatch() scheduler.Batch {

@@ -19,7 +19,7 @@ import (
 type Shovel struct{ session *Session }
 
 // RequireReceiver makes [Session.Send] return ErrDestination if no queue, durable subscription or
-// connected subscriber would receive the message.
+// connected subscriber would receive the message, or if one of its temporary destinations is missing.
 func (sh Shovel) RequireReceiver() { sh.session.mandatory = true }
 
 // EnableMigration makes the session's sends bypass routes and the expiry policies of queues, because

@@ -8,6 +8,7 @@ type Stats struct {
 	Subscriptions int
 	CachedBytes   int64  // cached bodies of undelivered messages
 	MemoryBytes   int64  // bytes held for non-durable subscribers and temporary queues
+	ReplyBytes    int64  // bytes held for missing temporary queues
 	Dropped       uint64 // non-persistent messages that were dropped undelivered
 	Unrouted      uint64 // messages that matched no target of a forward-only route
 
