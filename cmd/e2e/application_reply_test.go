@@ -18,7 +18,7 @@ const (
 	appRequestQueue = "app.requests"
 	// appRequestTimeout is how long a requester waits for a reply before it sends the next request.
 	appRequestTimeout = time.Second
-	// appAnswerTime is the time after a leader change in which each requester must get appAnswers answers. It is
+	// appAnswerTime is the time after an abandoned request in which each requester must get appAnswers answers. It is
 	// shorter than the 6 s for which a JMS client retries one request.
 	appAnswerTime = 5 * time.Second
 	appAnswers    = 3
@@ -30,7 +30,7 @@ var appRequesters = []string{"stomp/0", "stomp/1", "jms/0", "jms/1"}
 // An appReplyPlan describes the requests and replies that follow the pipeline.
 type appReplyPlan struct {
 	// transacted makes the JMS responder roll back after a failed reply. Each JMS requester then keeps one reply
-	// queue. Otherwise the responder ignores a failed reply, and each JMS request has its own queue.
+	// queue. Otherwise the responder recovers its session, and each JMS request has its own queue.
 	transacted bool
 	advisories bool   // value of jms.watchTopicAdvisories
 	startsLate bool   // the responder starts after the leader change
@@ -66,16 +66,19 @@ func (r *appRun) checkReplies(ctx context.Context) {
 	} else {
 		r.startReplyClient("responder")
 		r.awaitAnswers(ctx, patience)
+		r.abandonRequests(ctx)
+		r.awaitAnswers(ctx, appAnswerTime)
 	}
 
 	r.changeLeader(ctx, plan.change)
+	r.abandonRequests(ctx)
 	if plan.startsLate {
 		r.startReplyClient("responder")
 	}
 	r.awaitAnswers(ctx, appAnswerTime)
 }
 
-// changeLeader injects a fault, and waits until a leader accepts clients.
+// changeLeader injects a fault that changes the leader.
 func (r *appRun) changeLeader(ctx context.Context, name string) {
 	f := fault.Fault{Name: name}
 	if name != "transfer" {
@@ -84,13 +87,22 @@ func (r *appRun) changeLeader(ctx context.Context, name string) {
 	node, err := r.cluster.Inject(ctx, f)
 	require.NoError(r.t, err)
 	r.logf("%s %s", name, node)
+}
 
+// abandonRequests waits for a leader, and stores requests whose reply queues are missing. The responder must pass them
+// before it can answer a later request.
+func (r *appRun) abandonRequests(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	probe := &stompWorker{name: "probe", addresses: r.cluster.StompAddresses(), ledger: r.ledger}
-	c := probe.dial(ctx)
-	require.NotNil(r.t, c, "no leader accepts clients")
-	c.close()
+	for _, replyTo := range []string{"/remote-temp-queue/ID:exited:1", "/remote-temp-queue/ID-exited", "/temp-queue/closing"} {
+		for stored := false; !stored; {
+			c := probe.dial(ctx)
+			require.NotNil(r.t, c, "no leader accepts requests")
+			stored = c.write(appFrame("SEND", "destination", "/queue/"+appRequestQueue, "reply-to", replyTo), "wait") == nil
+			c.close()
+		}
+	}
 }
 
 // startReplyClient starts the responder or a requester in testdata/application/ReplyClient.java.
@@ -100,17 +112,20 @@ func (r *appRun) startReplyClient(name string) {
 	require.NoError(r.t, err)
 }
 
-// awaitAnswers fails the test unless each requester gets appAnswers further answers within the limit.
+// awaitAnswers fails the test unless each requester gets appAnswers further answers within the limit. It counts
+// its polls instead of reading the clock, so that a pause of the machine does not use up the limit.
 func (r *appRun) awaitAnswers(ctx context.Context, limit time.Duration) {
 	began := time.Now()
+	var waited time.Duration
 	before := r.ledger.answerCounts()
 	for _, name := range appRequesters {
 		for r.ledger.answerCounts()[name] < before[name]+appAnswers {
-			if time.Since(began) > limit {
+			if waited > limit {
 				r.t.Errorf("the responder is stuck: in %v, the answers went from %v to %v", limit, before, r.ledger.answerCounts())
 				return
 			}
 			sleep.For(ctx, appRetryPause)
+			waited += appRetryPause
 		}
 	}
 	r.logf("each requester got %d answers in %v", appAnswers, time.Since(began).Round(time.Millisecond))

@@ -42,7 +42,7 @@ const (
 //   - Every confirmed job ends in its results, or in a dead letter that the application has caused.
 //   - When the faults have ended and the last consumer runs, everything drains without an operator.
 //   - The store and the queues stay within their stated bounds.
-//   - Requesters with temporary reply queues get answers again soon after a leader change.
+//   - Requesters with temporary reply queues get answers soon after another requester has left, and after a leader change.
 //
 // The test runs consecutive seeds from BATON_SEED, each on a new cluster. If BATON_APPLICATION_SECONDS is set,
 // it starts new seeds for that time. A seed determines the plan, but not the timing.

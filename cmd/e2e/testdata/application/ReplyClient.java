@@ -67,6 +67,8 @@ class ReplyClient implements Runnable {
                 System.out.println("note " + name + " the reply failed: " + e);
                 if (transacted) {
                     session.rollback();
+                } else {
+                    session.recover();
                 }
             }
         }
