@@ -32,6 +32,8 @@ type spaceState struct {
 	spares     []*segment // preallocated files that become the next segments
 	spareNames uint64     // number of spare names generated since Open
 
+	rollAt record.Position // position at which the latest Roll has ended a segment, or 0
+
 	// Space that blocked appends are waiting for: the furthest location, and the required size of
 	// each file.
 	demand fileOffset

@@ -43,6 +43,35 @@ func segmentsIn(t *testing.T, fs vfs.FS) (n int) {
 	return n
 }
 
+func TestRollEndsTheActiveSegment(t *testing.T) {
+	mem := vfstest.NewMem()
+	l, _ := open(t, mem)
+	require.NoError(t, l.Roll())
+	fill(t, l, 1, 1, 100)
+	require.Len(t, l.Bases(), 1, "an empty segment stays active")
+
+	l.Cork(true) // one write contains the batches of both segments
+	end, err := l.Append(1, 0, newBatch("before", 100))
+	require.NoError(t, err)
+	require.NoError(t, l.Roll())
+	_, err = l.Append(1, 0, newBatch("after", 100))
+	require.NoError(t, err)
+	require.NoError(t, l.Roll())
+	l.Cork(false)
+	fill(t, l, 1, 1, 100)
+	require.Equal(t, []record.Position{0, end}, l.Bases())
+
+	written := readAll(t, l, 0)
+	require.NoError(t, l.Close())
+	l, _ = open(t, mem)
+	require.Equal(t, written, readAll(t, l, 0))
+
+	require.NoError(t, l.Roll())
+	require.NoError(t, l.TruncateTo(0))
+	fill(t, l, 2, 6, 100)
+	require.Len(t, l.Bases(), 1, "a truncation cancels the roll")
+}
+
 func TestTrimTo(t *testing.T) {
 	mem := vfstest.NewMem()
 	l := multiSegmentLog(t, mem)

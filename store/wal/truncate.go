@@ -274,6 +274,7 @@ func (l *Log) shortenActive(s *segment, to record.Position) error {
 	s.slot = markA
 	s.marked = 0
 	s.allocated = s.offset(to)
+	l.mu.space.rollAt = 0
 	l.mu.space.tail = fileOffset{file: 0, off: s.allocated}
 	l.advanceFlush(to)
 	return nil
