@@ -44,6 +44,7 @@ func (r *role) Follow(step election.Step) bool {
 		},
 		Backlogged:        r.n.applier.Backlogged,
 		Capacity:          func() int64 { return r.n.store.MeasuredSpace().Capacity() },
+		DiskFull:          r.n.requestsRecovery,
 		Snapshots:         r.n.snapshots,
 		ForceSnapshot:     r.Self.Damaged != "",
 		Seal:              r.n.store.Seal,

@@ -82,6 +82,9 @@ func (n *Node) diskProblem() (fault adminapi.DiskFault, reason string) {
 	if fault == "" && unwritable != nil {
 		return adminapi.DiskUnwritable, *unwritable
 	}
+	if fault == "" && n.snapshots.LacksSpace() {
+		return adminapi.DiskFull, "the disk of " + n.cfg.ID + " is too small for the leader's log"
+	}
 	return fault, reason
 }
 

@@ -43,6 +43,7 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			f.cfg.Logger.Warn("disk full; replication paused", keyPosition, l.end, keyError, err)
 		}
 		if err := l.pause(diskFullRetry); err != nil {
+			f.recordContact(0, 0) // the heartbeats were unread, so the wait does not show that the leader was silent
 			return 0, err
 		}
 	}

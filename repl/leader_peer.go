@@ -17,7 +17,8 @@ type peer struct {
 	session  *session          // newest session; nil while disconnected
 	remote   string
 	applied  record.Position
-	capacity int64         // see FollowerStatus.Capacity
+	capacity int64 // see FollowerStatus.Capacity
+	full     fullReports
 	rtt      time.Duration // latest round-trip time from an append to its ack
 	answered time.Time     // see FollowerStatus.Answered
 	state    tracker.State // state at the last call of updatePeer
@@ -100,4 +101,29 @@ func (l *Leader) updatePeer(node string, p *peer, end record.Position, now time.
 		events = append(events, func() { notify(node, incarnation) })
 	}
 	return events
+}
+
+// fullReports is a series of reports in which a follower has a full disk and the same log end.
+type fullReports struct {
+	end         record.Position
+	first, last time.Time
+}
+
+// add records a report of the follower.
+func (r *fullReports) add(diskFull bool, end record.Position, now time.Time) {
+	switch {
+	case !diskFull:
+		*r = fullReports{}
+	case r.first.IsZero() || end != r.end:
+		*r = fullReports{end: end, first: now, last: now}
+	default:
+		r.last = now
+	}
+}
+
+// persists reports whether the follower still runs, and has had the time to free space by its own retention.
+func (r *fullReports) persists(now time.Time) bool {
+	const minDuration = 2 * time.Second
+	const maxAge = 5 * time.Second // exceeds the delay between two connection attempts
+	return r.last.Sub(r.first) >= minDuration && now.Sub(r.last) < maxAge
 }

@@ -49,6 +49,10 @@ type FollowerStatus struct {
 	Capacity                  int64         // latest known size in bytes that the follower's log can reach; 0 if unknown
 	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
 	Snapshot                  bool          // the catch-up is a snapshot transfer
+
+	// Full is true if a full disk has stopped the follower before the commit position. Its log then ends at FullEnd.
+	Full    bool
+	FullEnd record.Position
 }
 
 // Status returns a copy of the leader's current state. It is safe for concurrent use.
@@ -104,6 +108,8 @@ func (l *Leader) followerStatus(node string, p *peer, end record.Position, now t
 		Answered:    p.answered,
 		Capacity:    p.capacity,
 		Arrived:     p.prog.Arrived(),
+		Full:        p.full.persists(now) && p.full.end < l.Commit(),
+		FullEnd:     p.full.end,
 	}
 	f.LagBytes, f.LagKnown = p.lag(end)
 	if f.LagBytes > 0 {

@@ -73,16 +73,28 @@ func boundariesWithin(all []record.EpochBoundary, p record.Positions) []record.E
 }
 
 // Receive starts or resumes receiving a snapshot from another node. The current log stays in use
-// until [Store.Install]. The caller must close the Receiver.
+// until [Store.Install]. The caller must close the Receiver. It returns [snapshot.ErrTooLarge] if the snapshot would not
+// fit on the disk even without the current log.
 func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	if clusterID := s.Meta().ClusterID; clusterID != m.ClusterID {
 		return nil, fmt.Errorf("%w (snapshot: %q, data directory: %q)", snapshot.ErrForeign, m.ClusterID, clusterID)
 	}
-	r, err := snapshot.Receive(s.cfg.walConfig(), m)
+	r, err := s.newReceiver(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.receiver = r // nil after an error, so that Install cannot use an earlier receiver
 	return r, err
+}
+
+// newReceiver returns a receiver for a snapshot, unless the snapshot is known to be too large for the disk.
+func (s *Store) newReceiver(m snapshot.Manifest) (*snapshot.Receiver, error) {
+	maxBytes, known := s.MeasuredSpace().MaxSnapshot()
+	if known {
+		if err := snapshot.CheckSize(s.cfg.FS, s.cfg.Dir, m, maxBytes); err != nil {
+			return nil, err
+		}
+	}
+	return snapshot.Receive(s.cfg.walConfig(), m)
 }
 
 // Install atomically and durably replaces the log with the snapshot that a Receiver has finished.

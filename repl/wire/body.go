@@ -76,6 +76,8 @@ type Attach struct {
 	Boundaries []record.EpochBoundary
 	// ForceSnapshot requests a snapshot because the follower's log is corrupt.
 	ForceSnapshot bool
+	Capacity      int64 // see Ack
+	DiskFull      bool  // see Ack
 }
 
 // Position answers an Attach with the position from which replication continues.
@@ -99,6 +101,7 @@ type Ack struct {
 	Partial                    uint64 // bytes that have arrived of an incomplete frame
 	Capacity                   int64  // size in bytes that the follower's log can reach; 0 if unknown
 	Backlogged                 bool   // since its last Ack, the follower has delayed an append to apply earlier records
+	DiskFull                   bool   // the follower lacks the space for the leader's records or snapshot
 }
 
 // Heartbeat shows that the leader is alive, and carries its commit position and log end.
@@ -163,10 +166,15 @@ func (a Attach) appendTo(b []byte) []byte {
 	for _, e := range a.Boundaries {
 		b = appendU64(b, uint64(e.Epoch), uint64(e.Start))
 	}
-	if a.ForceSnapshot {
-		return append(b, flagForceSnapshot)
+	b = appendU64(b, uint64(a.Capacity))
+	return append(b, flagIf(a.ForceSnapshot, flagForceSnapshot)|flagIf(a.DiskFull, flagDiskFull))
+}
+
+func flagIf(isSet bool, flag byte) byte {
+	if isSet {
+		return flag
 	}
-	return append(b, noFlags)
+	return noFlags
 }
 
 const (
@@ -174,6 +182,7 @@ const (
 	flagForceSnapshot = 1 // bit in the flags of an Attach
 	flagAckWrites     = 1 // bit in the flags of a Position
 	flagBacklogged    = 1 // bit in the flags of an Ack
+	flagDiskFull      = 2 // bit in the flags of an Attach and of an Ack
 )
 
 // The verdicts in a Position frame.
@@ -200,10 +209,7 @@ func (a Append) appendTo(b []byte) []byte {
 
 func (a Ack) appendTo(b []byte) []byte {
 	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied), a.Partial, uint64(a.Capacity))
-	if a.Backlogged {
-		return append(b, flagBacklogged)
-	}
-	return append(b, noFlags)
+	return append(b, flagIf(a.Backlogged, flagBacklogged)|flagIf(a.DiskFull, flagDiskFull))
 }
 
 func (h Heartbeat) appendTo(b []byte) []byte {
@@ -369,8 +375,8 @@ func (d *decoder) readAttach() Attach {
 	if n > MaxEpochs && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs (limit: %d)", ErrTooLarge, n, MaxEpochs)
 	}
-	const boundarySize, flagsSize = 16, 1
-	if n*boundarySize+flagsSize != len(d.b) && d.err == nil {
+	const boundarySize, capacitySize, flagsSize = 16, 8, 1
+	if n*boundarySize+capacitySize+flagsSize != len(d.b) && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs in %d bytes", ErrBody, n, len(d.b))
 	}
 	if d.err != nil {
@@ -382,11 +388,13 @@ func (d *decoder) readAttach() Attach {
 			Start: d.readPosition(),
 		})
 	}
+	a.Capacity = int64(d.readUint(8))
 	flags := d.readUint(1)
-	if flags&^flagForceSnapshot != 0 && d.err == nil {
+	if flags&^(flagForceSnapshot|flagDiskFull) != 0 && d.err == nil {
 		d.err = fmt.Errorf("%w: unknown attach flags %#x", ErrBody, flags)
 	}
 	a.ForceSnapshot = flags&flagForceSnapshot != 0
+	a.DiskFull = flags&flagDiskFull != 0
 	return a
 }
 
@@ -395,10 +403,11 @@ func (d *decoder) readAck() Ack {
 	a.Partial = d.readUint(8)
 	a.Capacity = int64(d.readUint(8))
 	flags := d.readUint(1)
-	if flags&^flagBacklogged != 0 && d.err == nil {
+	if flags&^(flagBacklogged|flagDiskFull) != 0 && d.err == nil {
 		d.err = fmt.Errorf("%w: unknown ack flags %#x", ErrBody, flags)
 	}
 	a.Backlogged = flags&flagBacklogged != 0
+	a.DiskFull = flags&flagDiskFull != 0
 	return a
 }
 

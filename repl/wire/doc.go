@@ -30,7 +30,7 @@
 //	   3 Proof        follower  MAC (32)
 //	   4 Welcome      leader    MAC (32)
 //	   5 Refuse       either    code (2), epoch, text
-//	   6 Attach       follower  log start, log end, number of epochs (4), epoch and start of each, flags (1)
+//	   6 Attach       follower  log start, log end, number of epochs (4), epoch and start of each, capacity, flags (1)
 //	   7 Position     leader    verdict (1: 1 continue, 2 truncate), flags (1), position, leader's end, commit
 //	   8 Append       leader    commit, then whole batches as package record defines them
 //	   9 Ack          follower  received, flushed, applied, partial, capacity, flags (1 byte; 1 = backlogged)
@@ -43,6 +43,7 @@
 //	  14 Chunk        leader    part (1), position, SHA-256 (32), then the data
 //	  15 Probe        any node  empty
 //
+// Flag 2 of Attach and of Ack reports a full disk.
 // Flag 1 of Attach requests a snapshot because the follower's log is corrupt. Flag 1 of Position
 // asks the follower to acknowledge each write immediately, not only each flush.
 //

@@ -33,6 +33,8 @@ func bodies() []wire.Body {
 		wire.HeartbeatAck{Time: 1 << 60},
 		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, ForceSnapshot: true},
 		wire.Attach{ForceSnapshot: true},
+		wire.Attach{Capacity: 7, DiskFull: true},
+		wire.Ack{Backlogged: true, DiskFull: true},
 		wire.Snapshot{LeaderEnd: 9, Commit: 8, Start: 3, End: 7, Manifest: []byte("what comes")},
 		wire.Heartbeat{Followers: []string{"n2", "n3"}, Service: wire.Service{Number: 2, Length: 3, Idle: 4, Cause: "stop"}},
 		wire.Probe{},

@@ -15,6 +15,8 @@ type DedupWindow struct {
 	// expires if the newer messages, each counted once, take at least half as many bytes. Otherwise
 	// references or acknowledgements have filled the log, and the ID is moved.
 	Bytes record.Position
+	// MoveBelow is a position below which each ID that does not expire is moved.
+	MoveBelow record.Position
 }
 
 // DedupLimit identifies a limit of a DedupWindow that expires IDs before their time.
@@ -69,7 +71,7 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 		case beyondBytes && mostlyMessages:
 			step.Early = ByBytes
 			step.Sent = time.UnixMilli(entry.time)
-		case beyondBytes:
+		case beyondBytes || entry.at < w.MoveBelow:
 			step.Moves = append(step.Moves, record.MoveID{ID: entry.id, Time: entry.time, IDs: newer.ids, Bytes: newer.bytes})
 		default: // the ID is within the window
 			return false

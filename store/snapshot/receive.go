@@ -33,6 +33,27 @@ type Receiver struct {
 	finished bool
 }
 
+// ErrTooLarge means that a snapshot does not fit on the disk.
+var ErrTooLarge = errors.New("the disk is too small for the leader's log")
+
+// CheckSize returns [ErrTooLarge] if a snapshot needs more than maxBytes beyond the space that an earlier attempt
+// occupies in the data directory. It then removes the data of that attempt.
+func CheckSize(fsys vfs.FS, dataDir string, m Manifest, maxBytes int64) error {
+	dir := filepath.Join(dataDir, IncomingDir)
+	files, err := fsys.List(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	needed := int64(m.End - m.Start)
+	for _, f := range files {
+		needed -= f.Size
+	}
+	if needed <= maxBytes {
+		return nil
+	}
+	return errors.Join(ErrTooLarge, removeAll(fsys, dir))
+}
+
 // Receive starts or resumes receiving a snapshot. Data from an earlier attempt is kept if it is a
 // prefix of this snapshot, and removed otherwise. cfg is the configuration of the log to replace.
 // The caller must hold the lock of the data directory.

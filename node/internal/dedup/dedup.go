@@ -31,6 +31,7 @@ type Config struct {
 
 	Index        func() *index.Index       // returns the current index
 	Space        func() space.State        // returns the state of the disk
+	MoveBelow    func() record.Position    // returns the position below which no ID may retain the log
 	AwaitApplied func() error              // waits until the index has all committed records
 	Propose      func(*record.Batch) error // commits a batch and waits for the result
 }
@@ -52,9 +53,10 @@ func (e *Expirer) Expire(ctx context.Context) error {
 			return err
 		}
 		window := index.DedupWindow{
-			Count: uint64(cfg.Count),
-			Bytes: record.Position(e.windowBytes()),
-			Since: time.Now().Add(-cfg.Window),
+			Count:     uint64(cfg.Count),
+			Bytes:     record.Position(e.windowBytes()),
+			Since:     time.Now().Add(-cfg.Window),
+			MoveBelow: cfg.MoveBelow(),
 		}
 		ix := cfg.Index()
 		step := index.DedupStep{}

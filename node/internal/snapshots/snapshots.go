@@ -5,8 +5,10 @@ package snapshots
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"baton/repl"
@@ -20,9 +22,13 @@ import (
 // Service implements [repl.SnapshotSource] and [repl.SnapshotSink] for a store. It is safe for
 // concurrent use.
 type Service struct {
-	store *store.Store
-	pins  pinSet
+	store     *store.Store
+	pins      pinSet
+	refusedAt atomic.Pointer[time.Time] // when a snapshot was last too large for the disk, or nil
 }
+
+// refusalPeriod exceeds the time after which a leader repeats its offer of a snapshot.
+const refusalPeriod = 5 * time.Second
 
 // New returns a service for a store. Call ReleaseFinished before closing the store.
 func New(s *store.Store) *Service {
@@ -83,10 +89,20 @@ func (s *Service) Receive(manifest []byte) (repl.IncomingSnapshot, error) {
 		return nil, err
 	}
 	r, err := s.store.Receive(m)
+	if errors.Is(err, snapshot.ErrTooLarge) {
+		now := time.Now()
+		s.refusedAt.Store(&now)
+	}
 	if err != nil {
 		return nil, mapDiskFull(err)
 	}
 	return incoming{r}, nil
+}
+
+// LacksSpace reports whether this node currently refuses snapshots that are too large for its disk.
+func (s *Service) LacksSpace() bool {
+	at := s.refusedAt.Load()
+	return at != nil && time.Since(*at) < refusalPeriod
 }
 
 type outgoing struct {
