@@ -170,6 +170,7 @@ func (r *role) runIteration() time.Duration {
 	otherReason := cmp.Or(r.n.revocations.OwnProblem(), r.n.watchdog.FilesProblem())
 	r.UnhealthyReason = cmp.Or(diskReason, otherReason)
 	r.DiskFull = diskFault == adminapi.DiskFull && otherReason == ""
+	r.DiskNearlyFull = r.n.store.MeasuredSpace().IsNearlyFull()
 	r.Busy = r.n.isBusy()
 	r.transferToRestored()
 	r.adoptCluster()

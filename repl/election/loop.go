@@ -116,6 +116,8 @@ type Loop struct {
 	UnhealthyReason string
 	// DiskFull is true if a full disk is the only cause of UnhealthyReason.
 	DiskFull bool
+	// DiskNearlyFull is true if this node has too little space to replace a leader whose disk is full.
+	DiskNearlyFull bool
 	// Busy is true while this node's own disk or index delays replication.
 	Busy bool
 

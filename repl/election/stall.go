@@ -132,6 +132,9 @@ func (l *Loop) leaderFault(heartbeatReport string, now time.Time, limit time.Dur
 	if report == "" && !listed && now.Sub(l.heartbeatSent) >= limit {
 		return fmt.Sprintf("%s has no ZooKeeper session, and its heartbeats are more than %s late", name, limit)
 	}
+	if l.DiskNearlyFull && report == stall.NoSpaceReason(name) {
+		return "" // producers would wait for this node too
+	}
 	return report
 }
 

@@ -9,6 +9,7 @@
 //     delays no commit counts after ten election timeouts.
 //   - Work waits, and nothing has advanced for the stall [Limit].
 //   - A record has missed its deadline, although its bytes still arrive.
+//   - Its disk has no space for producers, and it cannot transfer its leadership.
 //
 // The detector follows one uncommitted record at a time. The log advances if the commit position moves,
 // or if a part of that record reaches the last follower that its commit needs. A new connection or a
@@ -79,6 +80,8 @@ type Observation struct {
 	// DiskFault says that the disk hangs or is full, or is "". DiskFaultTime is how long that has lasted.
 	DiskFault     string
 	DiskFaultTime time.Duration
+	// NoSpace is true if the disk has no space for producers, and the leader lacks ZooKeeper for a transfer.
+	NoSpace bool
 }
 
 func (o Observation) uncommitted() bool { return o.Commit < o.Append }
@@ -202,9 +205,15 @@ func (d *Detector) reason(o Observation, stalled time.Duration) string {
 		return fmt.Sprintf("%s has made no progress for %s: %s", d.cfg.Node, limit, describeStall(o))
 	case d.missedDeadline():
 		return d.cfg.Node + " replicates too slowly: a record was not committed before its send failed"
+	case o.NoSpace:
+		return NoSpaceReason(d.cfg.Node)
 	}
 	return ""
 }
+
+// NoSpaceReason returns the Report.Reason of a leader whose only fault is Observation.NoSpace.
+// Followers compare a report with it, so the text is part of the protocol.
+func NoSpaceReason(node string) string { return "the disk of " + node + " has no space for producers" }
 
 // describeStall returns the symptom of a leader that makes no progress.
 func describeStall(o Observation) string {

@@ -277,6 +277,7 @@ func (w *Watchdog) checkService(leader Leader, replication repl.LeaderStatus, ve
 	obs := leader.Observe(replication)
 	obs.DiskFault = w.diskProblem().reason
 	obs.DiskFaultTime = max(verdict.Hung, verdict.NoSpace)
+	obs.NoSpace = w.lacksSpace(verdict) && !w.cfg.Group.Snapshot().Connected
 	if w.fileShortage() == fdlimit.Exhausted {
 		obs.NoClients = cmp.Or(obs.NoClients, w.FilesProblem())
 	}
@@ -295,12 +296,17 @@ func (w *Watchdog) checkSuperseded(leader Leader) {
 	}
 }
 
-// checkSpace transfers leadership away from a disk that has been full for an election timeout, or has had only its
-// headroom free for headroomDelay. Unlike an election, a transfer loses no message in any sync mode.
+// lacksSpace reports whether the leader's disk has been full for an election timeout, or has had only its headroom
+// free for headroomDelay.
+func (w *Watchdog) lacksSpace(verdict selfcheck.Verdict) bool {
+	return verdict.NoSpace >= w.cfg.ElectionTimeout || time.Since(w.hadSpaceAt) >= headroomDelay
+}
+
+// checkSpace transfers leadership away from a disk that lacks space. Unlike an election, a transfer loses no message
+// in any sync mode.
 func (w *Watchdog) checkSpace(ctx context.Context, replication repl.LeaderStatus, verdict selfcheck.Verdict) {
 	logIsFull := verdict.NoSpace >= w.cfg.ElectionTimeout
-	producersWait := time.Since(w.hadSpaceAt) >= headroomDelay
-	if (!logIsFull && !producersWait) || time.Now().Before(w.nextTransfer) {
+	if !w.lacksSpace(verdict) || time.Now().Before(w.nextTransfer) {
 		return
 	}
 	successors := healthyVoters(replication, w.cfg.Group.Snapshot(), !logIsFull)

@@ -13,6 +13,7 @@ import (
 	"baton/repl/stall"
 	"baton/store/record"
 	"baton/store/vfs"
+	"baton/zkclient/group"
 )
 
 // idleLeader records the last report.
@@ -24,6 +25,10 @@ type idleLeader struct {
 func (*idleLeader) Epoch() record.Epoch                           { return 1 }
 func (*idleLeader) Observe(repl.LeaderStatus) stall.Observation   { return stall.Observation{} }
 func (l *idleLeader) Publish(_ repl.LeaderStatus, r stall.Report) { l.report = r }
+
+type connectedGroup struct{ Group }
+
+func (connectedGroup) Snapshot() group.Snapshot { return group.Snapshot{Connected: true} }
 
 func TestFaultsReachTheReport(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -49,6 +54,7 @@ func TestFaultsReachTheReport(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := New(Config{Node: "n1", ElectionTimeout: time.Second, QuorumTimeout: 10 * time.Second, OnChange: func() {}})
+			m.cfg.Group = connectedGroup{}
 			m.shortage.Store(int32(c.shortage))
 			m.setDiskProblem(m.describeVerdict(c.verdict, vfs.Call{}))
 			leader := &idleLeader{}
