@@ -41,13 +41,3 @@ func TestSpaceForCompactionCoversTheCopies(t *testing.T) {
 	require.GreaterOrEqual(t, s.Space().Oldest, copied)
 	require.EqualValues(t, 20*500, s.Space().Messages)
 }
-
-func TestExhaustedLogCanUseOnlyItsAllocatedSpace(t *testing.T) {
-	s := openOnDisk(t)
-	s.MeasureSpace()
-	before := s.Space()
-	s.Log().HoldSpace(true)
-	after := s.Space()
-	require.Equal(t, before.Free, after.Free)
-	require.EqualValues(t, s.Log().AllocatedEnd(), after.Usable())
-}

@@ -87,7 +87,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 	})
 	cli.FlagSection(c, "Storage flags", func() {
 		f.Var(bytesize.Flag(&cfg.StoreLimit, 0), "store-limit",
-			"total size of all queues at which producers are blocked; half of the disk space if 0 or larger; reloaded from --config without a restart")
+			"total size of all queues at which producers are blocked; 0 means half of the disk space, which is also the maximum; "+
+				"reloaded from --config without a restart")
 		f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size",
 			"size of one write-ahead log segment")
 		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes",

@@ -150,7 +150,7 @@ func TestKubernetesWarnings(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(path, append(text, "store-limit: 100GiB\n"...), 0o600))
 	require.Contains(t, mustRun(t, DeployCommand(), "k8s --cluster prod"),
-		"warning: baton-1 has store-limit: 100GiB, but its volume has 10Gi")
+		"warning: baton-1 has store-limit: 100GiB, but queues can use only half of its volume of 10Gi")
 	require.NotContains(t, mustRun(t, DeployCommand(), "k8s --cluster prod --storage 1Ti"), "warning")
 }
 

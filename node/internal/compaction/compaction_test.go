@@ -20,10 +20,13 @@ func TestEmptyLogIsNotCompacted(t *testing.T) {
 }
 
 func TestMovesAreRateLimited(t *testing.T) {
+	s, err := store.Open(store.Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer s.Close()
 	synctest.Test(t, func(t *testing.T) {
 		b := record.NewBatch(16)
 		b.Add(record.TypeForget, record.Forget{Below: 1}.AppendTo)
-		c := Compactor{Propose: func(*record.Batch) error { return nil }}
+		c := Compactor{Store: s, Propose: func(*record.Batch) error { return nil }}
 		began := time.Now()
 		require.NoError(t, c.proposeMoves(t.Context(), b))
 		require.Equal(t, time.Duration(b.Len())*time.Second/moveRate, time.Since(began))
