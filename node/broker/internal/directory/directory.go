@@ -266,7 +266,8 @@ func (dir *Directory) Audience(d destination.Destination) *access.Audience {
 	h := &dir.byKind[d.Kind]
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if e := h.entries[d.Name]; e != nil {
+	e := h.entries[d.Name]
+	if e != nil {
 		return e.audience
 	}
 	return nil

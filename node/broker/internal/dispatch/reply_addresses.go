@@ -91,7 +91,8 @@ func (r *replyAddresses) announce(d *Delivery) {
 // findOrAddLocked returns the announced address for a reply-to header. It returns nil unless the header names one
 // temporary destination, and after close.
 func (r *replyAddresses) findOrAddLocked(header string) *replyAddress {
-	if a := r.byHeader[header]; a != nil || r.closed {
+	a := r.byHeader[header]
+	if a != nil || r.closed {
 		return a
 	}
 	header = strings.Clone(header) // the address must not retain the message
@@ -99,7 +100,7 @@ func (r *replyAddresses) findOrAddLocked(header string) *replyAddress {
 	if err != nil || len(to) != 1 || !to[0].Remote() {
 		return nil
 	}
-	a := &replyAddress{header: header, to: to[0]}
+	a = &replyAddress{header: header, to: to[0]}
 	if r.byHeader == nil {
 		r.byHeader = map[string]*replyAddress{}
 	}
