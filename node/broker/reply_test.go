@@ -159,6 +159,30 @@ func TestReplyAddressesAreAnnouncedWhileTheyAreNeeded(t *testing.T) {
 	}
 }
 
+func TestReplyAddressesLeaveMemoryForConsumers(t *testing.T) {
+	const memory, subscribers, requests = 1 << 20, 30, 200
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.ConnectionBytes = memory })
+		var responders []*consumer
+		for range subscribers {
+			c := attach(t, b)
+			c.subscribeTo(t, "/topic/t", 1)
+			responders = append(responders, c)
+		}
+		requester := attach(t, b)
+		for i := range requests {
+			replyTo := record.HeaderField{Name: jms.HeaderReplyTo, Value: fmt.Sprint("/remote-temp-queue/ID:gone:", i)}
+			request := record.Message{Priority: 4, Headers: []record.HeaderField{replyTo}}
+			require.NoError(t, requester.sess.Send(destinations(t, "/topic/t"), request, "", ""))
+			require.NoError(t, requester.sess.Drain())
+			for _, c := range responders {
+				require.Len(t, c.drain(t), 1)
+			}
+			require.Less(t, b.Stats().ConnectionBytes, int64(memory))
+		}
+	})
+}
+
 func TestReplyIsKeptWhileTheStoreIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.StoreBytes = 100_000 })

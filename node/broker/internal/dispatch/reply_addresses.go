@@ -20,6 +20,8 @@ const (
 	// A sweep runs after sweepInterval, or when the number of requests has doubled and grown by sweepRequestsMin.
 	sweepInterval    = time.Second
 	sweepRequestsMin = 256
+	// lowMemoryLimit replaces idleAddressesMax and sweepRequestsMin while the connection is short of memory.
+	lowMemoryLimit = 4
 )
 
 // replyAddresses announces the temporary reply addresses of the requests that one connection has received, whether or
@@ -34,7 +36,7 @@ type replyAddresses struct {
 	byHeader map[string]*replyAddress // by the value of the reply-to header
 	requests []deliveredRequest       // the requests that may be unacknowledged
 	received uint64                   // number of all requests so far
-	sweepAt  int                      // length of requests that starts a sweep
+	retained int                      // number of requests that the last sweep retained
 	timer    *time.Timer              // starts the next sweep; nil if there is no address
 	closed   bool
 }
@@ -81,11 +83,19 @@ func (r *replyAddresses) announce(d *Delivery) {
 	a.unacked++
 	r.requests = append(r.requests, deliveredRequest{d.Subscription, d.Tag, a})
 	if r.timer == nil {
-		r.sweepAt = sweepRequestsMin
+		r.retained = 0
 		r.timer = time.AfterFunc(sweepInterval, r.sweep)
-	} else if len(r.requests) >= r.sweepAt && r.timer.Stop() {
+	} else if len(r.requests) >= 2*r.retained+r.limit(sweepRequestsMin) && r.timer.Stop() {
 		r.timer.Reset(0)
 	}
+}
+
+// limit returns normal, or lowMemoryLimit while the connection is short of memory.
+func (r *replyAddresses) limit(normal int) int {
+	if r.peer.Memory.MayPrefetch() {
+		return normal
+	}
+	return lowMemoryLimit
 }
 
 // findOrAddLocked returns the announced address for a reply-to header. It returns nil unless the header names one
@@ -146,7 +156,7 @@ func (r *replyAddresses) sweep() {
 		return
 	}
 	r.requests = append(r.requests, requests...)
-	r.sweepAt = 2*len(requests) + sweepRequestsMin
+	r.retained = len(requests)
 	r.timer.Reset(sweepInterval)
 }
 
@@ -162,8 +172,9 @@ func (r *replyAddresses) removeIdleLocked(now time.Time) {
 	slices.SortFunc(idle, func(a, b *replyAddress) int {
 		return cmp.Or(b.idleSince.Compare(a.idleSince), cmp.Compare(b.latest, a.latest))
 	})
+	idleMax := r.limit(idleAddressesMax)
 	for i, a := range idle {
-		if i >= idleAddressesMax || now.Sub(a.idleSince) >= term.ReconnectGrace {
+		if i >= idleMax || now.Sub(a.idleSince) >= term.ReconnectGrace {
 			r.removeLocked(a)
 		}
 	}
