@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
@@ -14,6 +15,7 @@ import (
 	"baton/node/broker/internal/proposal"
 	"baton/node/broker/internal/queue"
 	"baton/node/broker/internal/storage"
+	"baton/node/pkg/sleep"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -29,6 +31,7 @@ type bulkOperation struct {
 	unselected int               // the part of count that the progress omits; see removeUnselected
 	group      message.CopyGroup // moved copies of one message that are not in batch yet
 	sources    []removal         // the messages that those copies replace
+	diskWait   time.Duration     // time waited since the disk last had space for a move
 	adminapi.Progress
 }
 
@@ -120,20 +123,20 @@ const movedSharedMax = 17 << 20
 
 // addMove adds a moved message, which replaces a withdrawn one. Consecutive copies of one message, such as
 // the dead letters of several subscriptions, share their body.
-func (w *bulkOperation) addMove(from removal, to string, m record.Message) {
+func (w *bulkOperation) addMove(ctx context.Context, from removal, to string, m record.Message) {
 	if !w.group.Accepts(&m) {
-		w.flushMoves()
+		w.flushMoves(ctx)
 	}
 	w.group.Add(w.admin.router.Level(to, m.Priority), &m)
 	w.sources = append(w.sources, from)
 	if message.RecordSize(&m) > movedSharedMax { // m and the next message might not fit into one batch
-		w.flushMoves()
+		w.flushMoves(ctx)
 	}
 }
 
 // flushMoves adds the collected copies and the removal of their sources to the batch. If the copies do not
 // fit, their sources stay in the queue.
-func (w *bulkOperation) flushMoves() {
+func (w *bulkOperation) flushMoves(ctx context.Context) {
 	if len(w.sources) == 0 {
 		return
 	}
@@ -141,7 +144,7 @@ func (w *bulkOperation) flushMoves() {
 	for i, x := range w.sources {
 		from[i] = storage.Key{Level: w.levelName(x.priority), Sequence: x.seq}
 	}
-	err := w.admin.router.AddMoved(w.batch, &w.group, from)
+	err := w.addCopies(ctx, from)
 	if err != nil {
 		w.cancelMoves(err)
 		return
@@ -152,13 +155,38 @@ func (w *bulkOperation) flushMoves() {
 	w.sources = nil
 }
 
+// A move can write faster than retention and compaction free space, so it waits for a full disk. The wait is limited,
+// because nobody can consume or purge the messages of the current batch.
+const (
+	diskWaitMax    = 30 * time.Second
+	diskRetryDelay = 100 * time.Millisecond
+)
+
+// addCopies adds the collected copies to the batch, and empties the group. It returns the errors of Router.AddMoved.
+func (w *bulkOperation) addCopies(ctx context.Context, from []storage.Key) error {
+	group := w.group
+	w.group = message.CopyGroup{}
+	for {
+		attempt := group // AddMoved empties its argument
+		err := w.admin.router.AddMoved(w.batch, &attempt, from)
+		if !errors.Is(err, brokererr.ErrDiskFull) {
+			w.diskWait = 0
+			return err
+		}
+		mayWait := !w.admin.dryRun && w.diskWait < diskWaitMax && w.admin.term.Context().Err() == nil
+		if !mayWait || !sleep.For(ctx, diskRetryDelay) {
+			return err
+		}
+		w.diskWait += diskRetryDelay
+	}
+}
+
 // cancelMoves returns the sources of the collected copies to their queue, and counts them as skipped. cause is
 // the error that prevents storing the copies.
 func (w *bulkOperation) cancelMoves(cause error) {
 	reason := "some messages cannot be stored: " + cause.Error()
-	if errors.Is(cause, brokererr.ErrFull) {
-		reason = "the disk is full, or some messages share their body with other copies and the store is full; " +
-			"consume or purge messages first"
+	if errors.Is(cause, brokererr.ErrFull) && !errors.Is(cause, brokererr.ErrDiskFull) {
+		reason = "some messages share their body with other copies and the store is full; consume or purge messages first"
 	}
 	for _, x := range w.sources {
 		x.undo()
@@ -173,7 +201,7 @@ func (w *bulkOperation) isFull() bool {
 
 // commitBatch commits the collected moves and removals, updates the progress and starts a new batch.
 func (w *bulkOperation) commitBatch(ctx context.Context) error {
-	w.flushMoves()
+	w.flushMoves(ctx)
 	if w.count == 0 {
 		return nil
 	}

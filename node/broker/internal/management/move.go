@@ -19,7 +19,7 @@ import (
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
 // original queue or durable subscription. If refs is nil, it moves all messages present at the start of the
 // call. Each message moves atomically and ignores the target's limits. In a full store, a message that shares
-// its body is skipped. A moved message keeps its ID, original destination,
+// its body is skipped. On a full disk, Move waits for up to 30 s. A moved message keeps its ID, original destination,
 // failure cause and redelivered flag. It is not routed, so the caller must authorize a target that
 // has a route. An unfiltered copy that no selector matches is removed instead of moved.
 //
@@ -40,7 +40,9 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 		sourceFilter: a.features.Durables.NewFilter(ctx, a.storedName(name)),
 		targetFilter: a.features.Durables.NewFilter(ctx, target),
 	}
-	return a.runBulk(ctx, name, refs, progress, mv.add)
+	return a.runBulk(ctx, name, refs, progress, func(op *bulkOperation, ref messageRef, e index.Entry) error {
+		return mv.add(ctx, op, ref, e)
+	})
 }
 
 // resolveTarget returns the stored name of the target of a move, or "" if to is "". Errors: ErrDestination,
@@ -68,7 +70,7 @@ type move struct {
 
 // add adds the move of one message to the operation's batch. It skips a message that cannot be moved, and
 // returns only the errors of the read and the filters.
-func (mv *move) add(op *bulkOperation, ref messageRef, e index.Entry) error {
+func (mv *move) add(ctx context.Context, op *bulkOperation, ref messageRef, e index.Entry) error {
 	a := mv.admin
 	stored, gone, err := a.term.Store().Read(op.levelName(ref.priority), e.Sequence, e.Position)
 	if err != nil || gone {
@@ -114,7 +116,7 @@ func (mv *move) add(op *bulkOperation, ref messageRef, e index.Entry) error {
 	}
 
 	a.adaptToTarget(&m, op.name, to, removed)
-	op.addMove(removed, to, m)
+	op.addMove(ctx, removed, to, m)
 	return nil
 }
 
