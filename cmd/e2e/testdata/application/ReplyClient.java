@@ -89,8 +89,19 @@ class ReplyClient implements Runnable {
                 awaitReply(consumer, request.getJMSCorrelationID());
             } while (transacted);
             consumer.close();
-            replies.delete();
+            deleteInBackground(replies);
         }
+    }
+
+    /** The client does not repeat a deletion that a failover interrupts, and waits forever for its response. */
+    static void deleteInBackground(TemporaryQueue queue) {
+        new Thread(() -> {
+            try {
+                queue.delete();
+            } catch (JMSException e) {
+                throw new IllegalStateException(e);
+            }
+        }).start();
     }
 
     void awaitReply(MessageConsumer consumer, String id) throws JMSException {
