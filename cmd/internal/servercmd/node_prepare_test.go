@@ -30,13 +30,13 @@ func TestResolvePathFollowsALinkToAMissingDirectory(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink("disk/baton", filepath.Join(dir, "link")))
-	path, err := resolvePath(filepath.Join(dir, "link", "n1"))
+	path, err := resolvePath(filepath.Join(dir, "link", "n1"), os.Getuid()+1)
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(dir, "disk", "baton", "n1"), path)
 }
 
 func TestHiddenDataDirIsRefused(t *testing.T) {
-	err := prepareDataDir(t.Context(), "/dev/baton", "", "")
+	err := checkDataDirLocation("/dev/baton", "/etc/baton/baton.yaml", 1)
 	require.ErrorContains(t, err, "hides /dev")
 }
 
@@ -45,4 +45,37 @@ func TestDirectoryOfAnotherProgramKeepsItsOwner(t *testing.T) {
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "zookeeper"), 0o700))
 	require.ErrorContains(t, assignDataDir(dir, os.Getuid()+1, os.Getgid()), "contains zookeeper")
+}
+
+func TestDataDirMustNotOverlapTheConfiguration(t *testing.T) {
+	const config = "/missing/baton/baton.yaml"
+	for _, dir := range []string{"/", "/missing", "/missing/baton", "/missing/baton/data"} {
+		require.ErrorContains(t, checkDataDirLocation(dir, config, 1), "overlaps", dir)
+	}
+	require.NoError(t, checkDataDirLocation("/missing/baton-data", config, 1))
+}
+
+func TestResolvePathRefusesALinkOfTheNode(t *testing.T) {
+	nodeUID := max(os.Getuid(), 1)
+	oldDataDir := t.TempDir()
+	require.NoError(t, os.Chown(oldDataDir, nodeUID, -1))
+	nodeLink := filepath.Join(oldDataDir, "n1")
+	require.NoError(t, os.Symlink("/usr/local/sbin", nodeLink))
+	operatorLink := filepath.Join(t.TempDir(), "baton")
+	require.NoError(t, os.Symlink(nodeLink, operatorLink))
+	for _, path := range []string{nodeLink, operatorLink} {
+		_, err := resolvePath(path, nodeUID)
+		require.ErrorContains(t, err, "the node's user owns")
+	}
+}
+
+func TestHardLinkKeepsItsOwner(t *testing.T) {
+	outside := filepath.Join(t.TempDir(), "passwd")
+	require.NoError(t, os.WriteFile(outside, nil, 0o600))
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	defer root.Close()
+	require.NoError(t, os.Link(outside, filepath.Join(root.Name(), "META")))
+	require.ErrorContains(t, assignFile(root, "META", os.Getuid()+1, os.Getgid()), "hard link")
+	require.NoError(t, assignFile(root, "META", os.Getuid(), os.Getgid()))
 }
