@@ -14,6 +14,7 @@ import (
 	"baton/node/znode"
 	"baton/store"
 	"baton/store/snapshot"
+	"baton/store/vfs"
 )
 
 // BackupCommands returns the subcommands of "backup".
@@ -203,7 +204,7 @@ func previewRestore(cmd *cobra.Command, file, dir, id string) error {
 func restoreFile(cmd *cobra.Command, name, dir, id string) (meta store.Meta, err error) {
 	newDirs := missingDirs(dir)
 	err = readBackup(cmd, name, func(from io.Reader) (err error) {
-		meta, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, from)
+		meta, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{FS: vfs.ConfinedOS{Dir: dir}, Dir: dir}, id, from)
 		return err
 	})
 	if err == nil {

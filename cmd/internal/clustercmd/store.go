@@ -15,6 +15,7 @@ import (
 	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"
+	"baton/store/vfs"
 )
 
 // StoreCommands returns the subcommands of "store".
@@ -234,7 +235,7 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 // repairStore replaces the corrupt log in dir with its intact part, after it has shown the extent of that
 // part and the user has confirmed. It fails if the log is not corrupt.
 func repairStore(cmd *cobra.Command, dir string) error {
-	cfg := store.Config{Dir: dir, DurableCommits: true}
+	cfg := store.Config{FS: vfs.ConfinedOS{Dir: dir}, Dir: dir, DurableCommits: true}
 	found := &findings{out: io.Discard}
 	walker := inspect.Walker{Dir: cfg.Dir, Finding: found.add}
 	if err := walker.Walk(); err != nil {
