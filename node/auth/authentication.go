@@ -317,6 +317,15 @@ func (g *Authenticator) cachePasscode(u *User, passcode string) {
 	g.cache.of[u.passcode.hash] = g.cacheMAC(passcode)
 }
 
+// KnownName returns login if the users file knows that name, and otherwise "". Any other text in a failed
+// login can be a password, so it must not be logged or shown.
+func (g *Authenticator) KnownName(login string) string {
+	if !g.Users().Knows(login) {
+		return ""
+	}
+	return login
+}
+
 // maxLoggedName limits the length, in bytes, of an untrusted user name in the logs.
 const maxLoggedName = 64
 
@@ -326,7 +335,7 @@ func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
 	attrs, withinRateLimit := g.refusedLog.Allow(time.Now())
 	if withinRateLimit {
-		name := cmp.Or(c.Certified, c.Login)
+		name := cmp.Or(c.Certified, g.KnownName(c.Login))
 		name = name[:min(len(name), maxLoggedName)]
 		attrs = append(attrs, "login", name, "remote", c.Address, "reason", why)
 		g.log.Warn("authentication failed", attrs...)

@@ -236,3 +236,17 @@ func TestLoadRejectsWorldWritableFile(t *testing.T) {
 	_, err := auth.Open(path, nil)
 	require.ErrorContains(t, err, "is world-writable (mode 0666); run: chmod 640")
 }
+
+func TestPasswordInAUserNameIsNotRepeated(t *testing.T) {
+	password, hash := auth.NewPasscode()
+	var log strings.Builder
+	g, err := auth.Open(writeUsersFile(t, auth.Entry{Name: "ann", Passcode: hash}), slog.New(slog.NewTextHandler(&log, nil)))
+	require.NoError(t, err)
+	for _, login := range []string{"ann:" + password, "ann/" + password, password, "ann"} {
+		_, err = g.LoginClient(t.Context(), auth.Credentials{Login: login, Passcode: "wrong"})
+		require.ErrorIs(t, err, auth.ErrRefused)
+	}
+	require.NotContains(t, log.String(), password)
+	require.Contains(t, log.String(), "login=ann ")
+	require.NotContains(t, auth.CheckName("ann:"+password).Error(), password)
+}

@@ -22,9 +22,10 @@ type User struct {
 const nameMax = 16
 
 func userOf(conn *ssh.ServerConn) User {
-	name := []rune(component.Clean(conn.User()))
+	login, _, _ := strings.Cut(conn.User(), ":") // a viewer may type user:password@host
+	name := []rune(component.Clean(login))
 	u := User{
-		Login: strings.ToLower(conn.User()),
+		Login: strings.ToLower(login),
 		Name:  cmp.Or(string(name[:min(len(name), nameMax)]), "guest"),
 	}
 	if conn.Permissions != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -84,12 +85,24 @@ func (l *LoginFlags) AddFlags(c *cobra.Command) {
 		"`file` containing the password of --login; /dev/stdin reads it from a pipe")
 }
 
+// CheckLogin returns a usage error if login has the form user:password, because brokers log user names.
+// prefix is the text before "login" in the name of the flag, such as "to-". The error does not quote login.
+func CheckLogin(prefix, login string) error {
+	if strings.Contains(login, ":") {
+		return UsageError("--%slogin contains a colon: pass only the user name, and put the password in --%[1]spasscode-file", prefix)
+	}
+	return nil
+}
+
 // Passcode reads the password from --passcode-file. A login without a password file is a usage
 // error, because nodes reject it even with a client certificate.
 func (l *LoginFlags) Passcode() (string, error) {
+	err := CheckLogin("", l.Login)
+	if err != nil {
+		return "", err
+	}
 	if l.Login != "" && l.PasscodeFile == "" {
-		return "", UsageError("--login %s needs a password: add --passcode-file, or omit --login to authenticate with a certificate",
-			l.Login)
+		return "", UsageError("--login needs a password: add --passcode-file, or omit --login to authenticate with a certificate")
 	}
 	return ReadSecret("passcode-file", l.PasscodeFile)
 }

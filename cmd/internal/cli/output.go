@@ -146,10 +146,13 @@ func PrintFailure(cmd *cobra.Command, err error, exitCode int) {
 }
 
 // urlPassword matches a URL up to the end of its credentials, and captures the text before the password.
-var urlPassword = regexp.MustCompile(`(://[^\s/:]*:)\S*@`)
+// It also matches a quoted address of the form "user:password@host:port".
+var urlPassword = regexp.MustCompile(`(://[^\s/:]*:)\S*@|("[^\s/:"]+:)[^\s/"]+@([^\s"@,]+:\d)`)
 
 // hidePasswords replaces the passwords of the URLs in an error text, which can quote any argument.
-func hidePasswords(text string) string { return urlPassword.ReplaceAllString(text, "${1}PASSWORD@") }
+func hidePasswords(text string) string {
+	return urlPassword.ReplaceAllString(text, "${1}${2}PASSWORD@${3}")
+}
 
 // FlushTimeout is how long an exiting process waits for a blocked output stream.
 const FlushTimeout = time.Second

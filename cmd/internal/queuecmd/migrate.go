@@ -188,6 +188,10 @@ func (e *migrateEndpoint) parse(flag string, tlsFlags cli.TLSFlags) error {
 	if err != nil {
 		return cli.UsageError("--%s: %w", flag, err)
 	}
+	err = cli.CheckLogin(flag+"-", e.login)
+	if err != nil {
+		return err
+	}
 	e.Addresses = uri.Addresses
 	e.Config.Login = cmp.Or(e.login, uri.Login)
 	e.Config.Passcode = uri.Passcode

@@ -174,6 +174,14 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
 	isForwardTarget := flag == "to"
+	loginPrefix := ""
+	if isForwardTarget {
+		loginPrefix = "to-"
+	}
+	err = cli.CheckLogin(loginPrefix, f.Login)
+	if err != nil {
+		return nil, err
+	}
 
 	// The flags override the credentials in the URI.
 	cfg.Login = cmp.Or(f.Login, cfg.Login)
@@ -211,10 +219,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg.Resend = f.resend
 	cfg.Shovel = f.shovel
 	cfg.OnRetry = f.onRetry
-	cfg.LoginHint = loginHint("")
-	if isForwardTarget {
-		cfg.LoginHint = loginHint("to-")
-	}
+	cfg.LoginHint = loginHint(loginPrefix)
 	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
 	return client.New(cfg)
 }

@@ -152,14 +152,12 @@ func (c *Conn) recordFailedLogin(req LoginRequest, err error) {
 	})
 }
 
-// knownLogin returns login if the users file knows that name, and otherwise "". Any other text in a failed login
-// can be a password, which the view role must not see.
+// knownLogin is like [auth.Authenticator.KnownName], but returns "" if authentication is disabled.
 func (c *Conn) knownLogin(login string) string {
-	users := c.s.cfg.Users
-	if users == nil || !users.Users().Knows(login) {
+	if c.s.cfg.Users == nil {
 		return ""
 	}
-	return login
+	return c.s.cfg.Users.KnownName(login)
 }
 
 // RecordFailedHandshake records that the server and a client cannot agree on how to communicate. The

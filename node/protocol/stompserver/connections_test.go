@@ -17,7 +17,7 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		s, address := startServer(t, log)
-		holder := dial(t, address, "1.2", "client-id:holder", "login:ann")
+		holder := dial(t, address, "1.2", "client-id:holder", "login:ann:password")
 		other := dial(t, address, "1.2")
 		dialRaw(t, address) // a client that has not logged in is not listed
 		holder.subscribe("q", "client-individual", "selector:a IS NULL", "activemq.prefetchSize:3")
