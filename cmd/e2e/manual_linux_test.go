@@ -24,6 +24,13 @@ func withEachZooKeeper(t *testing.T, test func(*testing.T, *site)) {
 	}
 }
 
+func TestManualInstallSingleNode(t *testing.T) {
+	s := newSite(t)
+	guide := s.procedure(installPage, "Install on three hosts", "NODES=n1=10.0.0.1", "ZK_HOSTS=10.0.0.1")
+	require.Contains(t, guide.run(1, 4), "Mode: standalone")
+	require.Contains(t, guide.run(5, len(guide.steps)), "1 received from /queue/test")
+}
+
 func TestManualReplaceNode(t *testing.T) {
 	withEachZooKeeper(t, func(t *testing.T, s *site) {
 		load := s.startLoad()
