@@ -27,6 +27,7 @@ type Client struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	ids    atomic.Uint64
+	epoch  atomic.Uint64 // epoch of the latest session
 
 	mu          sync.Mutex // guards the fields below
 	current     *session   // current connection; nil while the client is disconnected
@@ -170,6 +171,7 @@ func (c *Client) runSession(s *session) (successor *session) {
 
 // activateSession makes s the current connection and resubscribes on it.
 func (c *Client) activateSession(s *session) {
+	c.epoch.Store(s.epoch)
 	c.mu.Lock()
 	c.connections++
 	s.num = c.connections

@@ -280,6 +280,23 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		}
 		require.Greater(t, last.Sub(connected), 600*time.Millisecond) // a probe starts at most every 75 ms
 	})
+	t.Run("reconnecting client prefers the latest epoch", func(t *testing.T) {
+		leader := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Epoch = 2 })
+		first := leader.Addr()
+		second := freeAddr(t)
+		c := connect(t, client.Config{Addresses: []string{first, second}, IdleProbe: time.Hour})
+		require.NoError(t, c.Wait(within(t)))
+		leader.Close()
+		stale := serve(t, second, func(c *clienttest.Config) { c.Epoch = 1 })
+		require.Eventually(t, func() bool { return stale.Stats().Connects > 0 }, patience, time.Millisecond)
+		leader = serve(t, first, func(c *clienttest.Config) { c.Epoch = 2 })
+		_, err := c.Send(within(t), "/queue/a", "", nil, nil)
+		require.NoError(t, err)
+		require.Zero(t, stale.Stats().Enqueued)
+
+		leader.Close() // the older epoch may also belong to a new cluster
+		require.Eventually(t, func() bool { return c.Connections() == 3 }, patience, time.Millisecond)
+	})
 	t.Run("idle client does not return to a stale leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Epoch = 2 })
 		second := freeAddr(t)
