@@ -5,10 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
 )
@@ -310,4 +312,24 @@ func TestViewNamesTheQueueOfTheLesson(t *testing.T) {
 		require.Equal(t, want, s.View().Queue)
 		s.Next()
 	}
+}
+
+func TestSuspensionRestartsTheStepTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &fakeEnvironment{facts: lesson.State{Leader: "n1"}}
+		s := lesson.NewSession(twoStepLesson(), w, true)
+		pollAfter := func(d time.Duration) {
+			batontest.AdvanceClock(d)
+			w.facts.At = time.Now()
+			s.Poll(t.Context())
+		}
+		pollAfter(0)
+		pollAfter(0) // performs the action
+		pollAfter(time.Hour)
+		require.NoError(t, s.Err())
+		for range lesson.StepTimeout/time.Second + 1 {
+			pollAfter(time.Second)
+		}
+		require.ErrorContains(t, s.Err(), "timed out")
+	})
 }

@@ -2,6 +2,7 @@ package consolecmd
 
 import (
 	"strconv"
+	"time"
 
 	"baton/demo/cluster"
 	"baton/demo/load"
@@ -30,6 +31,10 @@ const (
 	maxDedupBytes = 4 << 30
 )
 
+// demoDedupWindow outlasts the sleep of a laptop, after which the producers resend their unconfirmed messages.
+// dedupBytes still limits the disk usage.
+const demoDedupWindow = 30 * 24 * time.Hour
+
 // storageArgs returns the node arguments that apply the disk budget to a cluster and its workload.
 func storageArgs(c cluster.Config, workload load.Config, storeLimit int64) []string {
 	return []string{
@@ -38,6 +43,7 @@ func storageArgs(c cluster.Config, workload load.Config, storeLimit int64) []str
 		"--compact-bytes", strconv.Itoa(demoCompactBytes),
 		"--retain-bytes", strconv.Itoa(demoRetainBytes),
 		"--dedup-bytes", strconv.FormatInt(dedupBytes(c, workload), 10),
+		"--dedup-window", demoDedupWindow.String(),
 	}
 }
 
