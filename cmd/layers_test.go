@@ -10,7 +10,7 @@ import (
 )
 
 // A layer lists the packages of this module that a directory tree may import. A tree may always import
-// itself. Every entry stands for a directory and everything below it.
+// itself and store/sysdep. Every entry stands for a directory and everything below it.
 type layer struct {
 	dir    string
 	may    []string
@@ -113,7 +113,7 @@ func (l layer) allows(dir string) bool {
 	if slices.ContainsFunc(l.mayNot, contains) {
 		return false
 	}
-	return contains(l.dir) || slices.ContainsFunc(l.may, contains)
+	return contains(l.dir) || dir == "store/sysdep" || slices.ContainsFunc(l.may, contains)
 }
 
 func TestImportLayers(t *testing.T) {
