@@ -51,6 +51,8 @@ func setHome(home string) error {
 		return err
 	}
 	env["HOME"] = home
+	env["USERPROFILE"] = home // Windows
+	env["APPDATA"] = filepath.Join(home, "config")
 	env["XDG_CACHE_HOME"] = filepath.Join(home, "cache")
 	env["XDG_CONFIG_HOME"] = filepath.Join(home, "config")
 	env["XDG_DATA_HOME"] = filepath.Join(home, "data")

@@ -8,9 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
+
+	"baton/store/sysdep"
 )
 
 // The reserved ports are below the kernel's ephemeral port range.
@@ -96,9 +97,9 @@ func lockBlock(block int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := sysdep.TryLock(f); err != nil {
 		f.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
+		if errors.Is(err, sysdep.ErrLocked) {
 			return nil, nil
 		}
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
@@ -118,7 +119,7 @@ func isBlockFree(block int) bool {
 		if err == nil {
 			conn.Close()
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
+		if !errors.Is(err, sysdep.ECONNREFUSED) {
 			return false
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"baton/store/sysdep"
 )
 
 // ErrNotInstalled is returned if Java or ZooKeeper is missing. The wrapping error names the missing
@@ -30,6 +32,9 @@ const (
 // Find looks for Java in JAVA_HOME and then on PATH, and for the jars of the Debian packages. It
 // reports all missing parts in one [ErrNotInstalled].
 func Find() (Installation, error) {
+	if err := sysdep.RequireUnix("--zk ensemble"); err != nil {
+		return Installation{}, fmt.Errorf("%w: %w", ErrNotInstalled, err)
+	}
 	if runtime.GOOS != "linux" {
 		return Installation{}, fmt.Errorf(
 			"%w on %s, because its processes could outlive Baton; use the embedded server or external servers",

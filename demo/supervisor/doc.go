@@ -9,4 +9,7 @@
 //
 // Each running child has one runChild goroutine and the two output copiers of os/exec. Close stops
 // all of them.
+//
+// On Windows, the pipe is standard input, signals are emulated, and a job object ends the children
+// when the parent exits.
 package supervisor

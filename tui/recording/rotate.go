@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"baton/store/sysdep"
 )
 
 // rotatingFile is a recording file of limited size. It consists of gzip members: one for the header,
@@ -146,7 +148,7 @@ func (f *rotatingFile) rotate() error {
 	if err := file.Sync(); err != nil {
 		return discard(err)
 	}
-	if err := os.Rename(file.Name(), f.path); err != nil {
+	if err := f.replaceFile(file); err != nil {
 		return discard(err)
 	}
 
@@ -154,9 +156,33 @@ func (f *rotatingFile) rotate() error {
 	for i := range kept {
 		kept[i] += shift
 	}
-	old := f.file
-	f.file = file
 	f.size = next.size
 	f.segments = kept
-	return old.Close()
+	return nil
+}
+
+// replaceFile renames next over the recording, and makes it the open file.
+func (f *rotatingFile) replaceFile(next *os.File) error {
+	if sysdep.Windows {
+		return f.replaceAndReopen(next)
+	}
+	if err := os.Rename(next.Name(), f.path); err != nil {
+		return err
+	}
+	_ = f.file.Close() // the old file is deleted
+	f.file = next
+	return nil
+}
+
+// replaceAndReopen implements replaceFile for Windows, which cannot replace an open file.
+func (f *rotatingFile) replaceAndReopen(next *os.File) error {
+	err := errors.Join(next.Close(), f.file.Close())
+	if err == nil {
+		err = sysdep.Rename(next.Name(), f.path)
+	}
+	file, openErr := os.OpenFile(f.path, os.O_RDWR|os.O_APPEND, 0)
+	if openErr == nil {
+		f.file = file
+	}
+	return errors.Join(err, openErr)
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"baton/store/sysdep"
 )
 
 // A segment is data, a FIN or a RST on its way to a connection.
@@ -62,7 +64,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		case c.atEOF:
 			return 0, io.EOF
 		case c.isReset:
-			return 0, c.opError("read", syscall.ECONNRESET)
+			return 0, c.opError("read", sysdep.ECONNRESET)
 		}
 		c.wait(c.readDeadline)
 	}
@@ -89,7 +91,7 @@ func (c *Conn) Write(p []byte) (written int, err error) {
 		case c.sentFIN || (c.isReset && c.atEOF) || (c.unbuffered && c.peer.closed):
 			return written, c.opError("write", syscall.EPIPE)
 		case c.isReset:
-			return written, c.opError("write", syscall.ECONNRESET)
+			return written, c.opError("write", sysdep.ECONNRESET)
 		}
 		n := min(len(p)-written, c.peer.room)
 		if n > 0 {

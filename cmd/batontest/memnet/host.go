@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"baton/store/sysdep"
 )
 
 const (
@@ -77,9 +79,9 @@ func (h *Host) Listen(_ context.Context, address string) (net.Listener, error) {
 	case h.killed:
 		return nil, opError("listen", requested, net.ErrClosed)
 	case requested.Addr() != h.ip && !requested.Addr().IsUnspecified():
-		return nil, opError("listen", requested, syscall.EADDRNOTAVAIL)
+		return nil, opError("listen", requested, sysdep.EADDRNOTAVAIL)
 	case n.listeners[bound] != nil:
-		return nil, opError("listen", requested, syscall.EADDRINUSE)
+		return nil, opError("listen", requested, sysdep.EADDRINUSE)
 	case bound.Port() == 0:
 		bound = n.freePort(h.ip)
 	}
@@ -134,7 +136,7 @@ func (h *Host) connect(to netip.AddrPort) (*Conn, error) {
 	case h.paused || !n.delivers(outbound) || !n.delivers(path{to.Addr(), h.ip}):
 		return nil, nil
 	case l == nil || n.links[outbound].Refused:
-		return nil, syscall.ECONNREFUSED
+		return nil, sysdep.ECONNREFUSED
 	}
 	client := h.newConn(n.freePort(h.ip))
 	server := l.host.newConn(to)

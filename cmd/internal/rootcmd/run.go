@@ -39,6 +39,9 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	code := cli.ExitUsage // any error up to the end of PersistentPreRunE is a usage error
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkPlatform(cmd); err != nil {
+			return err
+		}
 		if !cmd.DisableFlagParsing { // shell completion receives incomplete flags
 			if err := cli.CheckFlagValues(cmd.Flags(), args); err != nil {
 				return fmt.Errorf("%w (see: %s --help)", err, cmd.CommandPath())

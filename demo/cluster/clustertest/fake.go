@@ -35,6 +35,7 @@ import (
 	"baton/node/listener"
 	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
+	"baton/store/sysdep"
 )
 
 // Env names the environment variable that makes a test binary act as the fake. TestMain must call
@@ -304,7 +305,7 @@ func (n *node) runElections() error {
 		if err != nil {
 			return err
 		}
-		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		if err := sysdep.Lock(lock); err != nil {
 			return err
 		}
 		if n.mayLead() {
