@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
+	"baton/store/sysdep"
 	"baton/tui/data"
 	"baton/tui/style"
 	"baton/tui/tuitest"
@@ -58,12 +58,12 @@ func BenchmarkFrame(b *testing.B) {
 					Theme:    style.New(style.Colour, false, false),
 				}, snaps[0], size[0], size[1])
 				m.ctx.Show(s.Name)
-				n, before := 0, cpuTime()
+				n, before := 0, sysdep.CPUTime()
 				for ; b.Loop(); n++ {
 					m.Update(snapshotMsg{snaps[n%len(snaps)], time.Time{}})
 					_ = m.View()
 				}
-				b.ReportMetric(float64((cpuTime()-before).Microseconds())/float64(n), "cpu-µs/op") // unaffected by other processes
+				b.ReportMetric(float64((sysdep.CPUTime()-before).Microseconds())/float64(n), "cpu-µs/op") // unaffected by other processes
 			})
 		}
 	}
@@ -123,13 +123,13 @@ func BenchmarkConsoleSecond(b *testing.B) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	<-tick.C // wait for the console to start
-	bytes, cpu := written.Load(), cpuTime()
+	bytes, cpu := written.Load(), sysdep.CPUTime()
 	seconds := 0
 	for b.Loop() {
 		<-tick.C
 		seconds++
 	}
-	spent := cpuTime() - cpu
+	spent := sysdep.CPUTime() - cpu
 	b.ReportMetric(float64(written.Load()-bytes)/float64(seconds), "bytes/s")
 	b.ReportMetric(100*spent.Seconds()/float64(seconds), "cpu%")
 	cancel()
@@ -141,11 +141,4 @@ type byteCounter struct{ n *atomic.Int64 }
 func (c byteCounter) Write(b []byte) (int, error) {
 	c.n.Add(int64(len(b)))
 	return len(b), nil
-}
-
-// cpuTime returns the CPU time that this process has used.
-func cpuTime() time.Duration {
-	var r syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r)
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }

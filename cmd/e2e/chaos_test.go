@@ -19,6 +19,7 @@ import (
 	"baton/demo/cluster/clustertest"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
+	"baton/store/sysdep"
 	"baton/tui/data"
 )
 
@@ -231,6 +232,6 @@ func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
 	}
 	failOverThreeTimes(func(l adminapi.Status) { chaos("kill", l.Node) })
 	await("injected kills are no problem", func(s status) bool { return s.Health == "healthy" && !isReported(s) })
-	failOverThreeTimes(func(l adminapi.Status) { require.NoError(t, syscall.Kill(l.PID, syscall.SIGKILL)) })
+	failOverThreeTimes(func(l adminapi.Status) { require.NoError(t, sysdep.Kill(l.PID, syscall.SIGKILL)) })
 	await("crashes are a problem", isReported)
 }

@@ -22,6 +22,7 @@ import (
 	"baton/demo/load"
 	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
+	"baton/store/sysdep"
 )
 
 // TestAllLessonsPassInOneDemo takes every lesson in random order in one demo, whose log has many segments. The
@@ -288,7 +289,7 @@ func TestRestartWithSyncReplacesAStoppedNode(t *testing.T) {
 	require.NoError(t, err)
 	leader := c.Health(within(t)).Leader
 	i := slices.IndexFunc(c.Nodes(), func(p cluster.Process) bool { return p.Name != leader })
-	require.NoError(t, syscall.Kill(c.Nodes()[i].PID, syscall.SIGKILL))
+	require.NoError(t, sysdep.Kill(c.Nodes()[i].PID, syscall.SIGKILL))
 	require.Eventually(t, func() bool { return !c.Nodes()[i].State.Alive() }, patience, lesson.PollInterval)
 
 	require.NoError(t, c.RestartWithSync(within(t), lesson.DefaultSync))

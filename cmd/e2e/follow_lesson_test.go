@@ -19,6 +19,7 @@ import (
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/node/pkg/textfmt"
+	"baton/store/sysdep"
 )
 
 // The stages of a round without a kill. The value is the number of key presses that reach the stage.
@@ -288,7 +289,7 @@ func TestFollowLessonAcceptsOtherKills(t *testing.T) {
 	}
 	sigkill := func(l *learner, node string) {
 		i := slices.Index(l.cluster.NodeNames(), node)
-		require.NoError(l.t, syscall.Kill(l.cluster.Nodes()[i].PID, syscall.SIGKILL))
+		require.NoError(l.t, sysdep.Kill(l.cluster.Nodes()[i].PID, syscall.SIGKILL))
 	}
 
 	run("no kill, after a cancelled choice", func(t *testing.T, l *learner) {

@@ -17,6 +17,7 @@ import (
 	"baton/demo/cluster"
 	"baton/node/adminapi"
 	"baton/node/protocol/stompserver/stomptest"
+	"baton/store/sysdep"
 )
 
 // limitedCluster is a cluster whose nodes share one configuration file.
@@ -45,7 +46,7 @@ func (c limitedCluster) reload(text string) {
 	for _, address := range c.AdminAddresses() {
 		status, err := (&adminapi.Client{Address: address}).Status(c.t.Context())
 		require.NoError(c.t, err)
-		require.NoError(c.t, syscall.Kill(status.PID, syscall.SIGHUP))
+		require.NoError(c.t, sysdep.Kill(status.PID, syscall.SIGHUP))
 	}
 }
 
@@ -164,7 +165,7 @@ func TestPlannedLeaderChangesReportDiscardedSends(t *testing.T) {
 	require.NoError(t, c.WaitHealthy(within(t)))
 	c.startWaitingSends("/queue/q", 4)
 	leader = leaderOf(t, c.Cluster)
-	require.NoError(t, syscall.Kill(c.leaderStatus().PID, syscall.SIGTERM))
+	require.NoError(t, sysdep.Kill(c.leaderStatus().PID, syscall.SIGTERM))
 	await(t, "the leader logs the discarded sends", func() bool {
 		lines, _, _ := c.Logs(leader, 0)
 		return regexp.MustCompile(`waiting sends discarded.*discarded_sends\W+4`).MatchString(fmt.Sprint(lines))

@@ -17,12 +17,12 @@ import (
 
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"baton/cmd/batontest"
 	_ "baton/cmd/internal/rootcmd" // so that a change of the executable invalidates cached test results
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
+	"baton/store/sysdep"
 	"baton/zkclient/zktest"
 )
 
@@ -160,8 +160,8 @@ const silence = 5 * time.Second
 func memoryDir(t testing.TB) string {
 	t.Helper()
 	const shm = "/dev/shm"
-	var fs unix.Statfs_t
-	if unix.Statfs(shm, &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 2<<30 {
+	free, _, err := sysdep.DiskSpace(shm)
+	if err != nil || free < 2<<30 {
 		return t.TempDir()
 	}
 	dir, err := os.MkdirTemp(shm, "baton-test-")
@@ -291,3 +291,11 @@ func takenPort(t *testing.T) string {
 }
 
 func zooKeeper(t *testing.T) string { return zktest.Dev(t) }
+
+// singleNodeArgs returns the arguments and the addresses of a single-node cluster.
+func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string) {
+	base := clustertest.FreeBase(t)
+	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
+	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", memoryDir(t), "--zk", zk,
+		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
+}

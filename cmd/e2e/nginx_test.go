@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/store/sysdep"
 )
 
 // The nginx configuration in the manual must reach a new leader as soon as that leader accepts clients.
@@ -57,7 +58,7 @@ func TestNginxFollowsTheLeader(t *testing.T) {
 		})
 		return leader
 	}
-	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+	for _, signal := range []syscall.Signal{sysdep.SIGSTOP, syscall.SIGKILL} {
 		await(t, "the cluster is healthy", func() bool { return baton(t, "", "status").code == 0 })
 		old := awaitLeader("")
 		await(t, "nginx has started", func() bool { return connectWebSocket(proxy) == nil })
@@ -69,7 +70,7 @@ func TestNginxFollowsTheLeader(t *testing.T) {
 		for range nodes { // nginx starts with each node once
 			require.NoError(t, connectWebSocket(proxy), "the old leader is %s", signal)
 		}
-		_ = nodes[old].cmd.Process.Signal(syscall.SIGCONT) // fails if the process was killed
+		_ = nodes[old].cmd.Process.Signal(sysdep.SIGCONT) // fails if the process was killed
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build unix
+
 package e2e
 
 import (
@@ -19,14 +21,6 @@ import (
 	"baton/zkclient"
 	"baton/zkclient/devserver"
 )
-
-// singleNodeArgs returns the arguments and the addresses of a single-node cluster.
-func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string) {
-	base := clustertest.FreeBase(t)
-	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
-	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", memoryDir(t), "--zk", zk,
-		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
-}
 
 // A process that nohup starts with SIGHUP ignored survives the loss of its terminal.
 func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {

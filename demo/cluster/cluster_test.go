@@ -27,6 +27,7 @@ import (
 	"baton/demo/supervisor"
 	"baton/demo/tcpproxy"
 	"baton/node/adminapi"
+	"baton/store/sysdep"
 )
 
 func TestMain(m *testing.M) {
@@ -95,7 +96,7 @@ func inject(t *testing.T, c *cluster.Cluster, f string) string {
 func TestUnexpectedExitIsReportedAfterARestart(t *testing.T) {
 	c := launch(t, config(t, ""))
 	inject(t, c, "kill:n1")
-	require.NoError(t, syscall.Kill(process(c, "n2").PID, syscall.SIGKILL))
+	require.NoError(t, sysdep.Kill(process(c, "n2").PID, syscall.SIGKILL))
 	require.Eventually(t, func() bool { return !process(c, "n2").State.Alive() }, waitTimeout, time.Millisecond)
 	inject(t, c, "restart")
 	exits := c.TakeUnexpectedExits()
@@ -291,7 +292,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	})
 	t.Run("an unexpected exit makes the cluster unhealthy", func(t *testing.T) {
 		p := process(c, "n1")
-		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
+		require.NoError(t, sysdep.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
 		require.Eventually(t, func() bool {
 			return process(c, "n1").State == supervisor.StateExited
 		}, waitTimeout, time.Millisecond)
@@ -322,7 +323,7 @@ func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 		require.NoError(t, c.Close())
 		require.NoDirExists(t, c.DataDir())
 		for _, pid := range pids {
-			require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
+			require.ErrorIs(t, sysdep.Kill(pid, 0), syscall.ESRCH)
 		}
 	})
 	t.Run("configured directory is kept", func(t *testing.T) {

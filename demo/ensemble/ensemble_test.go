@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"baton/demo/ensemble"
 	"baton/demo/ensemble/ensembletest"
 	"baton/demo/supervisor"
+	"baton/store/sysdep"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
 )
@@ -274,7 +274,7 @@ func TestServersExitWithParent(t *testing.T) {
 func hasExited(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return syscall.Kill(pid, 0) != nil
+		return sysdep.Kill(pid, 0) != nil
 	}
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	return strings.HasPrefix(rest, "Z")

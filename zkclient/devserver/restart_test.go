@@ -6,13 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/store/sysdep"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
 	"baton/zkclient/zktest"
@@ -153,9 +153,9 @@ func TestSuspendedServerDoesNotExpireSessions(t *testing.T) {
 	const timeout = 2 * time.Second // longer than the stalls of a busy machine
 	c := connect(t, addr, timeout)
 	c.must(wire.OpCreate, create("/a", nil, wire.ModeEphemeral))
-	require.NoError(t, process.Signal(syscall.SIGSTOP))
+	require.NoError(t, process.Signal(sysdep.SIGSTOP))
 	time.Sleep(timeout + timeout/4) // real time: the outage must exceed the session timeout
-	require.NoError(t, process.Signal(syscall.SIGCONT))
+	require.NoError(t, process.Signal(sysdep.SIGCONT))
 	require.Equal(t, wire.OK, c.code(wire.OpExists, path("/a", false)))
 	observer := connect(t, addr, time.Minute)
 	observer.must(wire.OpExists, path("/a", true))

@@ -19,6 +19,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/client/clienttest"
+	"baton/store/sysdep"
 )
 
 // Each command gets an action that ignores the interruption and reports success.
@@ -33,7 +34,7 @@ func TestSignalFailsEveryCommandThatHasAnEnd(t *testing.T) {
 			s := stubCommand(c)
 			s.Root().SetErr(io.Discard)
 			s.RunE = func(cmd *cobra.Command, _ []string) error {
-				require.NoError(t, syscall.Kill(os.Getpid(), sig))
+				require.NoError(t, sysdep.Kill(os.Getpid(), sig))
 				<-cmd.Context().Done()
 				return nil
 			}

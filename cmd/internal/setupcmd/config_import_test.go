@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -81,17 +80,4 @@ func TestImportWritesNothingAfterAnError(t *testing.T) {
 		requireUsageError(t, err, want)
 		require.NoDirExists(t, "a")
 	}
-}
-
-func TestImportReadsPipesOnlyFromTheCommandLine(t *testing.T) {
-	enterTempDir(t)
-	require.NoError(t, syscall.Mkfifo("activemq.xml", 0o600))
-	require.NoError(t, syscall.Mkfifo("unused", 0o600))
-	written := make(chan error, 1)
-	go func() {
-		written <- os.WriteFile("activemq.xml", []byte(`<beans><import resource="unused"/><broker/></beans>`), 0o600)
-	}()
-	out := mustRun(t, ConfigImportCommand(), "activemq.xml --allow-unsupported")
-	require.NoError(t, <-written)
-	require.Contains(t, out, "not a regular file")
 }
