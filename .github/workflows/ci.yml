@@ -47,3 +47,17 @@ jobs:
           done
       - run: go run ./cmd/baton demo --headless --fault kill-leader@5s
       - run: go run ./cmd/baton bench messages --for 200ms --runs 1
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26.x"
+      - run: go vet ./...
+      - run: go test ./demo/control ./tui/recording -run 'TestSocketRequiresBothSecrets|TestRotationKeepsNewestFrames'
+      - run: go run ./cmd/baton demo --headless --for 25s --fault 'kill-leader@3s,restart@7s,pause-leader@14s,resume@20s'
+      - run: go run ./cmd/baton lesson start follow --headless
+      - run: go run ./cmd/baton lesson start power-loss --headless
