@@ -127,14 +127,16 @@ func TestReplyAddressesAreAnnouncedWhileTheyAreNeeded(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
 			c := attach(t, b)
 			countAnnounced := func() (n int) {
-				stop, err := c.sess.Advisories.Watch([]destination.Kind{destination.RemoteTempQueue}, func(advisory.Event) { n++ }, func() {})
+				stop, err := c.sess.Advisories.Watch([]destination.Kind{destination.RemoteTempQueue}, func(advisory.Event) { n++ },
+					func() {})
 				require.NoError(t, err)
 				stop()
 				return n
 			}
 			for i := range requests {
 				replyTo := record.HeaderField{Name: jms.HeaderReplyTo, Value: fmt.Sprint("/remote-temp-queue/ID:gone:", i)}
-				require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Headers: []record.HeaderField{replyTo}}, "", ""))
+				require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Headers: []record.HeaderField{replyTo}}, "",
+					""))
 			}
 			require.NoError(t, c.sess.Drain())
 

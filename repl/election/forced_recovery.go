@@ -209,7 +209,8 @@ func (v View) describeNewDisks() string {
 		return ""
 	}
 	slices.Sort(ids)
-	return fmt.Sprintf("%s cannot vote after a disk replacement, a full disk, a rollback or the loss of the META file", strings.Join(ids, " and "))
+	return fmt.Sprintf("%s cannot vote after a disk replacement, a full disk, a rollback or the loss of the META file",
+		strings.Join(ids, " and "))
 }
 
 // describeDataLoss explains why the sealed voters cannot elect a leader.

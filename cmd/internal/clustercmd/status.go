@@ -408,7 +408,8 @@ func (s clusterStatus) printWithin(w io.Writer, width int) error {
 		return err
 	}
 
-	notes := append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.storeNote(), s.waitingSendsNote(), s.Advice)
+	notes := append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote())
+	notes = append(notes, s.storeNote(), s.waitingSendsNote(), s.Advice)
 	notes = append(notes, s.configFileNotes()...)
 	for _, note := range notes {
 		if note == "" {

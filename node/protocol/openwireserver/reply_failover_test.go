@@ -60,7 +60,8 @@ func TestReplyToMissingDestinationIsConfirmedAndCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		x := newReplyTest(t)
 		c := x.responder
-		missing := []openwire.Destination{x.stompQueue, x.jmsQueue, x.generateDeletedQueue(t), convert.Destination("/remote-temp-topic/ID:c:1")}
+		missing := []openwire.Destination{x.stompQueue, x.jmsQueue, x.generateDeletedQueue(t),
+			convert.Destination("/remote-temp-topic/ID:c:1")}
 		began := time.Now()
 		for n, to := range missing {
 			c.send(to, "reply")
