@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -25,17 +26,18 @@ type unsynced struct {
 
 var (
 	syscallLine = regexp.MustCompile(`(?m)^\d+ +(\w+)\((.*)$`)
-	pathArg     = regexp.MustCompile(`AT_FDCWD[^,]*, "([^"]*)"`)
+	pathArg     = regexp.MustCompile(`(?:AT_FDCWD[^,]*|\d+<([^>]*)>), "([^"]*)"`) // directory and path
 	fdArg       = regexp.MustCompile(`^\d+<([^>]*)>`)
 )
 
 func (u *unsynced) replay(call, args string) {
 	var paths []string
 	for _, m := range pathArg.FindAllStringSubmatch(args, -1) {
-		if !filepath.IsAbs(m[1]) {
-			m[1] = filepath.Join(u.cwd, m[1])
+		path := m[2]
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(cmp.Or(m[1], u.cwd), path)
 		}
-		paths = append(paths, filepath.Clean(m[1]))
+		paths = append(paths, filepath.Clean(path))
 	}
 	fd := fdArg.FindStringSubmatch(args)
 	switch {
