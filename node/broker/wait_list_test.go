@@ -611,6 +611,28 @@ func TestWorkerPassesAnOverfullStore(t *testing.T) {
 	}
 }
 
+// One job for an empty queue takes most of the reserve.
+func TestWorkerPassesAfterALargeJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, storeLimit(100_000))
+		body := strings.Repeat("x", 9000)
+		for range 12 {
+			attach(t, b).send(t, "jobs", body)
+			synctest.Wait()
+		}
+		attach(t, b).send(t, "other", body)
+		synctest.Wait()
+		require.Equal(t, 1, log.Depth("other"))
+
+		worker := attach(t, b)
+		worker.subscribe(t, "jobs", broker.Individual, 1)
+		worker.send(t, "results", body)
+		synctest.Wait()
+		require.Equal(t, 1, log.Depth("results"))
+	})
+}
+
 // Without memory to wait in, only a producer that learns of the refusal and has a time limit is refused.
 func TestFullWaitingMemoryRefusesAConfirmedSend(t *testing.T) {
 	for name, c := range map[string]struct {
