@@ -38,6 +38,8 @@ const (
 	pipelineJobs       = 120
 	// pipelineBatchMax is the most that one batch adds: the largest job, with the overhead of its record.
 	pipelineBatchMax = 31_000
+	// pipelineResultMax is the same for the batch that a worker can add beyond the reserve.
+	pipelineResultMax = 2500
 
 	// In a crowded pipeline, the first stage has many workers, and each splits a job into several results. All
 	// workers use transactions. The commits that wait need more than the two limits of memory together.
@@ -95,6 +97,8 @@ type pipeline struct {
 	receipts   int
 	finished   map[string]bool
 	retried    map[string]bool
+
+	reserveStart uint64 // largest size of the store, in bytes, at which the leader's reserve can begin
 }
 
 func newPipeline(t *testing.T, rng *rand.Rand) *pipeline {
@@ -208,6 +212,11 @@ func (p *pipeline) failOver() {
 	if p.b != nil {
 		p.b.Close()
 	}
+	p.reserveStart = pipelineStoreBytes + pipelineBatchMax
+	stored := p.log.TotalLiveBytes()
+	if stored > pipelineStoreBytes*11/10+uint64(p.stages[0].ResultBytes) { // the new leader may renew the reserve
+		p.reserveStart = max(p.reserveStart, stored)
+	}
 	queueLimits := limited(policy.Limits{Messages: p.queueLimit, Wait: policy.Unlimited})
 	p.b = p.log.Broker(p.t, storeLimit(pipelineStoreBytes), queueLimits, func(c *broker.Config) {
 		c.MemoryBytes = pipelineTopicMemory
@@ -244,7 +253,7 @@ func (p *pipeline) runUntilIdle() {
 		acted := false
 		for _, i := range p.rng.Perm(len(p.stages)) {
 			synctest.Wait()
-			require.LessOrEqual(p.t, p.log.TotalLiveBytes(), uint64(pipelineStoreBytes*11/10+pipelineBatchMax))
+			require.LessOrEqual(p.t, p.log.TotalLiveBytes(), p.reserveStart+pipelineStoreBytes/10+pipelineResultMax)
 			acted = p.step(p.stages[i]) || acted
 		}
 		switch {
