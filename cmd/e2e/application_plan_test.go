@@ -360,13 +360,13 @@ func (s appStage) largestBatch() int {
 	return largest
 }
 
-// storeBound returns the stated bound of the store in bytes: its limit, the reserve and one batch.
+// storeBound returns the stated bound of the store in bytes: its limit, the reserve and two batches.
 func (p *appPlan) storeBound() int {
 	batch := 0
 	for _, s := range p.stages {
 		batch = max(batch, s.largestBatch()*s.jobBytes())
 	}
-	return appStoreLimit + appReserve + batch
+	return appStoreLimit + appReserve + 2*batch
 }
 
 // queueExcess returns how far the input queue of a stage may exceed its limit: by one batch, and by the
