@@ -6,6 +6,7 @@ import javax.jms.MessageConsumer;
 import javax.jms.MessageProducer;
 import javax.jms.Session;
 import javax.jms.TemporaryQueue;
+import org.apache.activemq.ActiveMQConnection;
 import org.apache.activemq.ActiveMQConnectionFactory;
 import org.apache.activemq.command.ActiveMQQueue;
 
@@ -37,6 +38,7 @@ class ReplyClient implements Runnable {
     public void run() {
         try {
             Connection connection = factory.createConnection();
+            Workers.checkAfterReconnect((ActiveMQConnection) connection);
             connection.start();
             if (name.equals("responder")) {
                 respond(connection.createSession(transacted, Session.CLIENT_ACKNOWLEDGE));

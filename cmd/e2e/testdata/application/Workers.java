@@ -1,4 +1,5 @@
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Enumeration;
@@ -20,6 +21,7 @@ import org.apache.activemq.ActiveMQConnectionFactory;
 import org.apache.activemq.ActiveMQSession;
 import org.apache.activemq.command.ActiveMQQueue;
 import org.apache.activemq.command.ActiveMQTopic;
+import org.apache.activemq.command.KeepAliveInfo;
 import org.apache.activemq.transport.DefaultTransportListener;
 
 /**
@@ -136,6 +138,7 @@ public class Workers {
 
         void runConnection() throws JMSException {
             connection = (ActiveMQConnection) factory.createConnection();
+            checkAfterReconnect(connection);
             try {
                 openSessions();
                 if (stage == 0) {
@@ -335,6 +338,26 @@ public class Workers {
                 }
             }
         }
+    }
+
+    /**
+     * Sends one heartbeat after each reconnect. ActiveMQ's FailoverTransport ignores the loss of a connection that
+     * it is still restoring, with any broker. Only its next write detects the loss, and an idle consumer never writes.
+     */
+    static void checkAfterReconnect(ActiveMQConnection connection) {
+        Runnable sendHeartbeat = () -> {
+            try {
+                connection.getTransport().oneway(new KeepAliveInfo());
+            } catch (IOException e) {
+                // The connection is closed, or its user gets the same error.
+            }
+        };
+        connection.addTransportListener(new DefaultTransportListener() {
+            @Override
+            public void transportResumed() {
+                new Thread(sendHeartbeat).start();
+            }
+        });
     }
 
     /** Converts a STOMP destination. It returns null for an empty one. */
