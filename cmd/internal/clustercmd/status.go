@@ -310,9 +310,14 @@ func observeCluster(cluster cli.Cluster) health.Cluster {
 	}
 	if !cluster.WithoutZooKeeper {
 		observed.Outage = cluster.Diagnose()
-		if record := cluster.Snapshot.Cluster; record != nil {
+		record := cluster.Snapshot.Cluster
+		_, hasLeader := cluster.Leader()
+		switch {
+		case record != nil:
 			observed.Members = slices.Sorted(maps.Keys(record.Members))
 			observed.Epoch = record.Epoch
+		case hasLeader: // ZooKeeper has lost its data, but the leader knows its followers
+			observed.Members = cluster.NodeIDs()
 		}
 	}
 	return observed

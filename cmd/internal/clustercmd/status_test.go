@@ -122,6 +122,26 @@ func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 	require.Contains(t, s.Problems[0].Remedy, "n2 is not a member")
 }
 
+// After ZooKeeper has lost its data, the leader can return to it before its followers do.
+func TestStatusListsFollowersThatZooKeeperDoesNotKnow(t *testing.T) {
+	leader := cli.Node{Member: group.Member{Eid: "0000000000", Data: group.MemberData{Node: "n2"}}}
+	leader.Status = adminapi.Status{
+		Node:   "n2",
+		Role:   adminapi.RoleLeader,
+		State:  adminapi.StateServing,
+		Quorum: adminapi.Quorum{Replicas: 3, Size: 2, InSync: 3, OK: true},
+		Followers: []adminapi.Follower{
+			{Node: "n1", Voter: true, Connected: true, State: adminapi.StateInSync},
+			{Node: "n3", Voter: true, Connected: true, State: adminapi.StateInSync},
+		},
+	}
+	leader.Status.ZooKeeper.Connected = true
+	s := assessCluster(cli.Cluster{Nodes: []cli.Node{leader}})
+	require.Equal(t, "degraded", s.Health)
+	require.Contains(t, s.Reason, "ZooKeeper")
+	require.Len(t, s.Nodes, 3)
+}
+
 func TestStatusFitsInTheTerminal(t *testing.T) {
 	node := &adminapi.Status{
 		Node:      "n1",
