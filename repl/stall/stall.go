@@ -8,7 +8,8 @@
 //   - Its disk hangs or is full, and has delayed the commits for one election timeout. A disk fault that
 //     delays no commit counts after ten election timeouts.
 //   - Work waits, and nothing has advanced for the stall [Limit].
-//   - A record has missed its deadline, although its bytes still arrive.
+//   - A record has missed its deadline, although its bytes still arrive. That lasts until a record meets its
+//     deadline, or the whole log is committed.
 //   - Its disk has no space for producers, and it cannot transfer its leadership.
 //
 // The detector follows one uncommitted record at a time. The log advances if the commit position moves,
@@ -141,7 +142,8 @@ type transfer struct {
 
 // A sample is the uncommitted record whose deadline the detector checks.
 type sample struct {
-	end record.Position
+	end         record.Position
+	followsLate bool // the previous sample has missed its deadline, and this record has waited behind it
 	wait
 }
 
@@ -203,7 +205,7 @@ func (d *Detector) reason(o Observation, stalled time.Duration) string {
 		return o.DiskFault
 	case stalled >= limit:
 		return fmt.Sprintf("%s has made no progress for %s: %s", d.cfg.Node, limit, describeStall(o))
-	case d.missedDeadline():
+	case d.missedDeadline() || d.sample.followsLate:
 		return d.cfg.Node + " replicates too slowly: a record was not committed before its send failed"
 	case o.NoSpace:
 		return NoSpaceReason(d.cfg.Node)
@@ -244,7 +246,7 @@ func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
 
 	switch {
 	case o.Commit >= d.sample.end:
-		d.sample = sample{end: o.Append}
+		d.sample = sample{end: o.Append, followsLate: d.missedDeadline() && o.uncommitted()}
 	case o.hasQuorum() && !needed.snapshot: // an election would restart the snapshot
 		missingFrom := o.Commit
 		if needed.to > 0 { // a follower that catches up also needs committed records

@@ -182,3 +182,36 @@ func TestProcessPauseIsNotAStall(t *testing.T) {
 	require.Empty(t, report.Reason)
 	require.Less(t, report.Stalled, time.Second)
 }
+
+// A gap in the report would restart the followers' backoff, so they might never replace the leader.
+func TestSlowReplicationIsReportedUntilARecordCommitsInTime(t *testing.T) {
+	d := stall.NewDetector(stall.Config{Node: "n1", ElectionTimeout: 2 * time.Second, QuorumTimeout: 10 * time.Second})
+	now := time.Unix(1, 0)
+	o := stall.Observation{Append: 1000, Flush: 1000, Required: 1, Followers: []stall.Follower{{Node: "n2"}}}
+	observe := func() string {
+		now = now.Add(250 * time.Millisecond)
+		o.Followers[0].Received++
+		return d.Observe(now, o).Reason
+	}
+	commitAndAppend := func() {
+		o.Commit = o.Append
+		o.Followers[0].Received = o.Commit
+		o.Append += 1000
+		o.Flush = o.Append
+	}
+	const observationsPerRecord = 48 // 12 s
+	for range observationsPerRecord {
+		observe()
+	}
+	for range 3 {
+		commitAndAppend()
+		for range observationsPerRecord {
+			require.Contains(t, observe(), "replicates too slowly")
+		}
+	}
+
+	commitAndAppend()
+	observe()
+	commitAndAppend()
+	require.Empty(t, observe())
+}
