@@ -317,6 +317,15 @@ func (s *site) awaitHealthy(accepted ...health.Kind) (leader string) {
 	return leader
 }
 
+// awaitZooKeeper waits until the ZooKeeper server of a host serves, if the host has one. It asks the server itself,
+// because the status can miss an outage of a few seconds.
+func (s *site) awaitZooKeeper(host int) {
+	s.t.Helper()
+	s.pasteOn(host, `if [ -e /etc/systemd/system/multi-user.target.wants/zookeeper ]; then
+  until /usr/share/zookeeper/bin/zkServer.sh status 2>&1 | grep Mode; do sleep 1; done
+fi`)
+}
+
 // members returns the host of each member, by node ID.
 func (s *site) members() map[string]int {
 	s.t.Helper()
@@ -356,6 +365,7 @@ func (s *site) verify(load *producer, accepted ...health.Kind) {
 		s.makeLeader(node)
 		load.outage(s.t, 0, func() { s.powerOff(hostOf[node]) })
 		s.powerOn(hostOf[node])
+		s.awaitZooKeeper(hostOf[node])
 	}
 	s.awaitHealthy(health.RepeatedElections)
 	load.end(s.t, 1)
