@@ -27,6 +27,8 @@ func TestLimitsAreChecked(t *testing.T) {
 		},
 		"--max-headers is 1001, but the log format allows at most 1000":   {Headers: 1001},
 		"--heartbeat-grace is 1, but must be from 2 to 1000":              {HeartBeatGrace: 1},
+		"--jms-inactivity is 999ms, but must be from 1s to 30s":           {JMSInactivity: 999 * time.Millisecond},
+		"--jms-inactivity is 31s, but must be from 1s to 30s":             {JMSInactivity: 31 * time.Second},
 		"--max-connections must not be negative":                          {Server: server{MaxConnections: -1}},
 		"--connect-timeout must not be negative: specify a duration":      {Server: server{ConnectTimeout: -1}},
 		"--max-transaction-size is 1073741824, but":                       {Broker: broker.Limits{TransactionBytes: 1 << 30}},
