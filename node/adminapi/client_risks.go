@@ -28,12 +28,12 @@ var riskRules = []struct {
 		func(_ Connection, a Activity) bool { return a.AutoAck },
 	},
 	{
-		Risk{"no-failover", "The client library will not reconnect.", "Use failover:(tcp://HOST1:PORT,...) with all nodes."},
+		Risk{"no-failover", "The client library will not reconnect.", "Use a failover: URI with all nodes; see baton help clients."},
 		"",
 		func(c Connection, a Activity) bool { return c.IsOpenWire() && !a.FailoverTransport },
 	},
 	{Risk{"no-heartbeats", "The client cannot detect a frozen leader.", "Set heart-beat:2000,2000 in CONNECT."},
-		"Set wireFormat.maxInactivityDuration=5000.",
+		"Remove maxInactivityDuration=0; see baton help clients.",
 		func(_ Connection, a Activity) bool { return a.BrokerHeartbeatMS == 0 }},
 	{
 		Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.", "Set heart-beat:2000,2000 in CONNECT."},

@@ -534,6 +534,18 @@ func TestParseURI(t *testing.T) {
 			Login:     "me",
 			Passcode:  "pw",
 		}},
+		{"tcp://a:1?connectionTimeout=2000", client.Config{Addresses: []string{"a:1"}, ConnectTimeout: 2 * time.Second}},
+		{client.JMSURI([]string{"a:1", "[::1]:2"}, false), client.Config{
+			Addresses:         []string{"a:1", "[::1]:2"},
+			ConnectTimeout:    2 * time.Second,
+			MaxReconnectDelay: 500 * time.Millisecond,
+		}},
+		{client.JMSURI([]string{"a:1", "b:2"}, true), client.Config{
+			Addresses:         []string{"a:1", "b:2"},
+			Secure:            true,
+			ConnectTimeout:    2 * time.Second,
+			MaxReconnectDelay: 500 * time.Millisecond,
+		}},
 		{"failover:(a:1)?maxReconnectAttempts=-1", client.Config{Addresses: []string{"a:1"}}},
 	}
 	for _, c := range good {
@@ -551,6 +563,8 @@ func TestParseURI(t *testing.T) {
 		"failover:(stomp://a:1)?jms.prefetch=1", "failover:(a:1)?timeout=soon",
 		"failover:(a:1)?timeout=-2", "failover:(a:1)?maxReconnectAttempts=0",
 		"failover:(a:1)?randomize=maybe", "a:1,,b:2", "a b:1",
+		"failover:(tcp://a:1?connectionTimeout=soon)", "failover:(ssl://a:1?soLinger=)", "failover:(tcp://a:1)?nested.soTimeout=1",
+		"tcp://a:1?soTimeout=1,tcp://b:2",
 		"stomp+ssl://a:1,stomp://b:2", "a:1,stomp+ssl://b:2",
 		strings.Repeat("a:1,", 70) + "a:1",
 	} {
@@ -567,7 +581,7 @@ func TestParseURIErrorOmitsPassword(t *testing.T) {
 		_, err := client.ParseURI(in)
 		require.ErrorIs(t, err, client.ErrURI, in)
 		require.NotContains(t, err.Error(), "sec")
-		require.Regexp(t, "percent-encode|only a host and a port", err)
+		require.Regexp(t, "percent-encode|only a host, a port", err)
 	}
 }
 

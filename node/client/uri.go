@@ -15,6 +15,32 @@ import (
 // addressesMax is the maximum number of addresses in a URI.
 const addressesMax = 64
 
+// These are the recommended options for each address of ActiveMQ's Java client. They do not use the prefix
+// "nested.", because the client would then retry the address that has just failed.
+const (
+	jmsOptions = "connectionTimeout=2000"
+	// soTimeout ends a TLS handshake with a frozen node. It must exceed three times the inactivity time, because
+	// most versions count each expiry as input. soLinger lets Java close a TLS socket during a blocked write.
+	jmsTLSOptions = jmsOptions + "&soTimeout=10000&soLinger=0" +
+		"&wireFormat.maxInactivityDuration=3000&wireFormat.maxInactivityDurationInitalDelay=3000" // ActiveMQ's spelling
+)
+
+// JMSURI returns the recommended failover URI of ActiveMQ's Java client for addresses in the form host:port.
+// [ParseURI] accepts the result.
+func JMSURI(addresses []string, useTLS bool) string {
+	scheme := "tcp://"
+	options := jmsOptions
+	if useTLS {
+		scheme = "ssl://"
+		options = jmsTLSOptions
+	}
+	var uris []string
+	for _, address := range addresses {
+		uris = append(uris, scheme+address+"?"+options)
+	}
+	return "failover:(" + strings.Join(uris, ",") + ")?maxReconnectDelay=500"
+}
+
 // ParseURI parses a broker URI in one of three forms:
 //
 //	failover:(stomp://a:61613,stomp://b:61623)?maxReconnectDelay=500
@@ -24,7 +50,13 @@ const addressesMax = 64
 // It accepts these options of ActiveMQ's failover transport, with times in milliseconds:
 // initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout and randomize. For
 // maxReconnectAttempts and timeout, -1 means no limit. The option randomize has no effect, because
-// all addresses are dialed concurrently. Any other option yields [ErrURI].
+// all addresses are dialed concurrently.
+//
+// It also accepts the options of [JMSURI]. The option connectionTimeout sets [Config.ConnectTimeout]. The
+// others concern only the sockets and keep-alives of the Java client, and have no effect.
+//
+// An option may follow the list or any address, and applies to all addresses. If it is repeated, the
+// last address decides. Any other option yields [ErrURI].
 //
 // A password may contain colons. Other reserved characters must be percent-encoded. Errors never
 // contain the password.
@@ -93,7 +125,7 @@ func splitURI(s string) (list, options string, err error) {
 }
 
 // addAddress parses one element of an address list and adds it to c.Addresses. It also sets c.Secure
-// from the scheme, and the credentials if the element has any.
+// from the scheme, and applies the credentials and options of the element.
 func (c *Config) addAddress(s string) error {
 	address, secure := normalizeScheme(s)
 	hasScheme := strings.Contains(address, "://")
@@ -107,6 +139,10 @@ func (c *Config) addAddress(s string) error {
 
 	if hasScheme {
 		u, err := parseAddressURL(address)
+		if err != nil {
+			return err
+		}
+		err = c.parseOptions(u.RawQuery)
 		if err != nil {
 			return err
 		}
@@ -125,7 +161,7 @@ func (c *Config) addAddress(s string) error {
 	return nil
 }
 
-// parseAddressURL parses stomp://HOST:PORT with optional credentials. Errors wrap [ErrURI].
+// parseAddressURL parses stomp://HOST:PORT with optional credentials and options. Errors wrap [ErrURI].
 func parseAddressURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
 	if err != nil {
@@ -135,8 +171,8 @@ func parseAddressURL(s string) (*url.URL, error) {
 		return nil, fmt.Errorf("%w: unsupported scheme %q; use stomp:// or stomp+ssl://", ErrURI, u.Scheme)
 	}
 	hasPath := u.Path != "" && u.Path != "/"
-	if hasPath || u.RawQuery != "" || u.Fragment != "" {
-		return nil, fmt.Errorf("%w: %q must contain only a host and a port; put options after the closing parenthesis", ErrURI, s)
+	if hasPath || u.Fragment != "" {
+		return nil, fmt.Errorf("%w: %q must contain only a host, a port and options", ErrURI, s)
 	}
 	return u, nil
 }
@@ -187,7 +223,7 @@ func (c *Config) parseOptions(query string) error {
 	return nil
 }
 
-// parseOption applies one option of the failover transport to c; see [ParseURI]. Errors wrap [ErrURI].
+// parseOption applies one option to c; see [ParseURI]. Errors wrap [ErrURI].
 func (c *Config) parseOption(name, value string) error {
 	setMillis := func(v *time.Duration) error {
 		n, err := strconv.ParseInt(value, 10, 32)
@@ -202,6 +238,14 @@ func (c *Config) parseOption(name, value string) error {
 		return setMillis(&c.InitialReconnectDelay)
 	case "maxReconnectDelay":
 		return setMillis(&c.MaxReconnectDelay)
+	case "connectionTimeout":
+		return setMillis(&c.ConnectTimeout)
+	case "soTimeout", "soLinger", "wireFormat.maxInactivityDuration", "wireFormat.maxInactivityDurationInitalDelay":
+		_, err := strconv.ParseInt(value, 10, 32)
+		if err != nil {
+			return fmt.Errorf("%w: %s=%s is not a number", ErrURI, name, value)
+		}
+		return nil
 	case "timeout":
 		if value == "-1" {
 			return nil
@@ -222,6 +266,6 @@ func (c *Config) parseOption(name, value string) error {
 	}
 	return fmt.Errorf(
 		"%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, "+
-			"randomize",
+			"randomize, and those that baton help clients recommends",
 		ErrURI, name)
 }

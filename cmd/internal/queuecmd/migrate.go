@@ -193,6 +193,7 @@ func (e *migrateEndpoint) parse(flag string, tlsFlags cli.TLSFlags) error {
 		return err
 	}
 	e.Addresses = uri.Addresses
+	e.Config.ConnectTimeout = uri.ConnectTimeout
 	e.Config.Login = cmp.Or(e.login, uri.Login)
 	e.Config.Passcode = uri.Passcode
 	e.Config.LoginHint = loginHint(flag + "-")

@@ -16,6 +16,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
+	"baton/node/client"
 	"baton/node/listener"
 	"baton/node/pkg/bytesize"
 )
@@ -42,6 +43,16 @@ type kubernetes struct {
 	Pods          []nodePod // in the order of their ordinals
 	ZooKeeperPods []string  // names in the order of their ordinals; empty if ZooKeeper is external
 	Example       string    // flags of baton cluster init, if the cluster does not exist yet
+}
+
+// JMSURI returns the recommended URI for JMS clients of the pods' OpenWire port.
+func (k *kubernetes) JMSURI(port string) string {
+	var addresses []string
+	for _, pod := range k.Pods {
+		addresses = append(addresses, net.JoinHostPort(pod.Host, port))
+	}
+	const useTLS = true
+	return client.JMSURI(addresses, useTLS)
 }
 
 // A nodePod is the pod of one node. Its Service and its Secret have the same name.

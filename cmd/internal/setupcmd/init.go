@@ -21,6 +21,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/client"
 	"baton/node/listener"
 	"baton/node/pkg/atomicfile"
 	"baton/node/znode"
@@ -541,18 +542,14 @@ func (p *clusterPlan) printJMSSettings(out io.Writer, ca string) {
 		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
 		return
 	}
-	scheme := "ssl://"
-	if p.base.allowsPlaintext(listener.OpenWire) {
-		scheme = "tcp://"
-	}
-	var uris []string
+	var addresses []string
 	for _, m := range p.members {
-		uris = append(uris, scheme+net.JoinHostPort(m.address, p.ports[listener.OpenWire]))
+		addresses = append(addresses, net.JoinHostPort(m.address, p.ports[listener.OpenWire]))
 	}
-	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\n", strings.Join(uris, ","))
-	fmt.Fprint(out, "For the timeouts that they need, see baton help clients.\n")
-	if scheme == "ssl://" {
-		fmt.Fprintf(out, "Create a Java trust store:\n\n"+
+	useTLS := !p.base.allowsPlaintext(listener.OpenWire)
+	fmt.Fprintf(out, "\nJMS clients connect to this URI, which baton help clients explains:\n\n  %s\n", client.JMSURI(addresses, useTLS))
+	if useTLS {
+		fmt.Fprintf(out, "\nCreate a Java trust store:\n\n"+
 			"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
 			"Then start Java with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", ca)
 	}

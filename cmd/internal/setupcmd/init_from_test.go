@@ -71,7 +71,8 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 	require.NoError(t, err)
 	out := mustRun(t, InitCommand(), "prod --from imported"+threeNodes)
 	require.Contains(t, out, "warning: Port 7002 (openwire) also accepts plaintext")
-	require.Contains(t, out, "failover:(tcp://10.0.0.1:7002,tcp://mq2.test:7002,tcp://10.0.0.3:7002)")
+	require.Contains(t, out, "failover:(tcp://10.0.0.1:7002?connectionTimeout=2000,tcp://mq2.test:7002?connectionTimeout=2000,"+
+		"tcp://10.0.0.3:7002?connectionTimeout=2000)?maxReconnectDelay=500\n")
 	require.Contains(t, out, "stomp://10.0.0.1:7001")
 	require.NoError(t, os.RemoveAll("imported"))
 	mustRun(t, CertIssueCommand(), "prod n4 --address mq4.test")

@@ -23,7 +23,12 @@ type openWireConn struct {
 // connectOpenWire connects to one of the addresses, and registers the producer that send uses.
 func connectOpenWire(ctx context.Context, target client.Config) (_ brokerConn, err error) {
 	c := &openWireConn{}
-	cfg := openwireclient.Config{Login: target.Login, Passcode: target.Passcode, Deliver: c.acknowledge}
+	cfg := openwireclient.Config{
+		ConnectTimeout: target.ConnectTimeout,
+		Login:          target.Login,
+		Passcode:       target.Passcode,
+		Deliver:        c.acknowledge,
+	}
 	if target.Secure {
 		cfg.TLS = cmp.Or(target.TLS, &tls.Config{})
 	}

@@ -38,6 +38,7 @@ type Config struct {
 	Address         string
 	TLS             *tls.Config      // nil disables TLS
 	Network         resolver.Network // nil means the operating system's
+	ConnectTimeout  time.Duration    // limit for the TCP connect; 0 means no separate limit
 	Login, Passcode string
 	// LoginHint tells the user how to set Login. It is appended to the error if the broker refuses a
 	// connection without a login.
@@ -71,7 +72,7 @@ type Client struct {
 // Dial connects, logs in and opens session number 1. The caller must close the client. Dial returns
 // [ErrRefused], [openwire.ErrVersion], a network error or the context's error.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
-	nc, err := resolver.OrSystem(cfg.Network).Dial(ctx, "tcp", cfg.Address)
+	nc, err := dialTCP(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +107,15 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("cannot connect to %s: %w", cfg.Address, err)
 	}
 	return c, nil
+}
+
+func dialTCP(ctx context.Context, cfg Config) (net.Conn, error) {
+	if cfg.ConnectTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cfg.ConnectTimeout)
+		defer cancel()
+	}
+	return resolver.OrSystem(cfg.Network).Dial(ctx, "tcp", cfg.Address)
 }
 
 // openSession logs in and opens session number 1.
