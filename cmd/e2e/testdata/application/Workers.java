@@ -47,7 +47,8 @@ public class Workers {
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         });
-        String uri = args[0] + "?maxReconnectDelay=100&nested.wireFormat.maxInactivityDurationInitalDelay=3000";
+        String addresses = args[0].replaceAll(":[0-9]+", "$0?wireFormat.maxInactivityDurationInitalDelay=3000");
+        String uri = addresses + "?maxReconnectDelay=100";
         // The first connection loads the client's classes, which would otherwise delay the workers.
         Connection first = new ActiveMQConnectionFactory(uri).createConnection();
         first.createSession(false, Session.AUTO_ACKNOWLEDGE);
