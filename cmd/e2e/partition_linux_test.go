@@ -57,14 +57,18 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	h.awaitStatus(0, fmt.Sprintf("n%d and n%d have different settings: destinations is", other, leader))
 }
 
-// awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
-// the Baton leader's host. Before that, even a healthy cluster is about to change its leader.
-func (h *hosts) awaitSeparateLeaders() (leader int) {
+// awaitSeparateLeaders waits until the cluster is healthy, and requests a leadership transfer if the Baton leader
+// shares a host with the ZooKeeper leader. It returns the Baton leader's host, whose loss needs no ZooKeeper election.
+func (h *hosts) awaitSeparateLeaders() int {
 	h.t.Helper()
-	require.Eventually(h.t, func() bool {
-		leader = h.leader()
-		return leader != h.zooKeeperLeader()
-	}, patience, 50*time.Millisecond, "clients are served where ZooKeeper's leader is")
+	zooKeeperLeader := h.zooKeeperLeader()
+	leader := h.leader()
+	if leader != zooKeeperLeader {
+		return leader
+	}
+	h.run(h.baton(0, "cluster", "transfer-leader"))
+	leader = h.leader()
+	require.NotEqual(h.t, zooKeeperLeader, leader, "the leader is still on the host of the ZooKeeper leader")
 	return leader
 }
 
@@ -108,7 +112,7 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 // The client's outage is longer, because it tries the hosts in turn.
 func (h *hosts) failoverTime(since time.Time) time.Duration {
 	h.t.Helper()
-	var all []time.Duration // the new leader may transfer leadership again
+	var all []time.Duration
 	for i := 1; i <= 3; i++ {
 		b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
 		require.NoError(h.t, err)

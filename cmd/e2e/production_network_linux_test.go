@@ -47,10 +47,6 @@ func TestProductionNetwork(t *testing.T) {
 			n.awaitReady(i)
 		})
 	}
-	// The restart has transferred leadership, and such a leader stays on the host of the ZooKeeper leader.
-	if n.probe(n.zooKeeperLeader(), "/leaderz") {
-		n.operate("cluster", "transfer-leader")
-	}
 
 	t.Log("certificate rotation")
 	renewed := newCompanyCA(t, "second intermediate CA", n.root)
@@ -218,17 +214,15 @@ func (n *productionNetwork) onDedicated(host int, args ...string) *exec.Cmd {
 	return n.on(host, append([]string{"nice", "-n", "-15"}, args...)...)
 }
 
-// awaitStableLeader waits until all nodes are ready, no automatic leadership transfer is due, and the
-// producer is served. It returns the leader's host.
+// awaitStableLeader waits until all nodes are ready and the producer is served. It returns the leader's host.
 func (n *productionNetwork) awaitStableLeader() (leader int) {
 	n.t.Helper()
 	for i := 1; i <= 3; i++ {
 		n.awaitReady(i)
 	}
-	zooKeeperLeader := n.zooKeeperLeader()
-	n.await("the leader has left the host of the ZooKeeper leader", func() bool {
+	n.await("a node leads", func() bool {
 		leader = leader%3 + 1
-		return leader != zooKeeperLeader && n.probe(leader, "/leaderz")
+		return n.probe(leader, "/leaderz")
 	})
 	n.producer.outage(n.t, 0, func() {})
 	return leader
