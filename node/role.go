@@ -34,7 +34,6 @@ type role struct {
 	leaderTimeout suspicion.AdaptiveTimeout // time without contact after which the leader is suspected; kept across leader changes
 	followGen     uint64                    // number of the current replication link; used to detect stale callbacks
 
-	transferEpoch  record.Epoch // newest epoch in which leadership was being transferred to this node
 	endedEpoch     record.Epoch // newest epoch whose leader has told this follower that it no longer leads
 	electedEid     string       // election ID of the last winner that this node announced; published for ActiveMQ's tools
 	last           election.Decision
@@ -102,9 +101,6 @@ func (r *role) observeZooKeeper(snap group.Snapshot) {
 	}
 
 	r.reportSessionChanges(snap)
-	if snap.Cluster != nil && snap.Cluster.Prefer == r.n.cfg.ID {
-		r.transferEpoch = record.Epoch(snap.Cluster.Epoch)
-	}
 	r.observeMembers(snap)
 
 	listed := snap.Self != ""
@@ -175,9 +171,6 @@ func (r *role) runIteration() time.Duration {
 	r.transferToRestored()
 	r.adoptCluster()
 	delay, idle := r.Advance()
-	if r.leadership != nil && r.FollowsStall() {
-		r.leadership.afterStall.Store(true)
-	}
 
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()

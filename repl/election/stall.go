@@ -57,9 +57,6 @@ func countStalls(v View, s Self) int {
 	return count
 }
 
-// FollowsStall reports whether a leader has stalled, and no later leader has been stable.
-func (l *Loop) FollowsStall() bool { return countStalls(l.View, l.Self) > 0 }
-
 // updateStall updates Self.Stable, and clears Self.Stall once a later leader has been stable.
 func (l *Loop) updateStall() {
 	s := &l.Self

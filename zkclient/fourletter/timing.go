@@ -101,7 +101,7 @@ func (t Timing) Advice() string {
 		return ""
 	}
 	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). "+
-		"This delays failover if the Baton leader and the ZooKeeper leader fail together. "+
+		"If a host that runs both the Baton leader and the ZooKeeper leader fails, failover takes at least as long. "+
 		"Set %s on the ZooKeeper servers",
 		detectionTime, t.Tick.Milliseconds(), syncLimit, strings.Join(RecommendedConfig(), ", "))
 }
