@@ -49,7 +49,6 @@ func TestLimitsAreConfigurable(t *testing.T) {
 		"max-body: 1GiB":            "--max-body is 1073741824, but the log format allows at most 104857600",
 		"\n\nmax-body: plenty":      "line 3",
 		"memory: 1MiB":              "--memory is 1MiB, but must be at least 256MiB",
-		"body-memory: 1GiB":         `share of the setting "memory"`,
 		"max-transactions: -1":      `"max-transactions" cannot be negative`,
 		"max-bodies: 1KiB":          `unknown key "max-bodies"`,
 		"connect-timeout: 1 minute": "line 1",

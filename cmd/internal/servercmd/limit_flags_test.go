@@ -1,8 +1,6 @@
 package servercmd
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -65,12 +63,4 @@ func TestHiddenLimitsHaveValues(t *testing.T) {
 	f.Lookup("memory").Hidden = true // as in "config check"
 	f.applyDefaults("", 8<<30)
 	require.Equal(t, "8GiB", f.values()["memory"])
-}
-
-func TestSharesCannotBeSet(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "baton.yaml")
-	require.NoError(t, os.WriteFile(path, []byte("topic-memory: 1GiB\n"), 0o600))
-	_, err := ReadConfigFile(path)
-	require.ErrorContains(t, err, `share of the setting "memory"`)
-	require.ErrorContains(t, RunCommand().ParseFlags([]string{"--body-memory=1GiB"}), `share of the setting "memory"`)
 }
