@@ -44,7 +44,7 @@ func (d *backlog) forwardEvents() {
 		}
 		d.dropped++
 		d.hub.TopicStats.CountDrop(topic, client, drop.Text)
-		if !topic.Temporary() && queue.IsOverflow(drop.Text) {
+		if !topic.Temporary() && drop.Overflow {
 			d.hub.monitor.NoteOverflow(topic.Name, client)
 		}
 	}

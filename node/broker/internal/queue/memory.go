@@ -124,10 +124,10 @@ func (q *Queue) freePrefetch() (n int) {
 	return n
 }
 
-// Reasons for dropping messages; see TakeDrops.
-const (
-	backlogFull  = "the subscriber's backlog is full"
-	disconnected = "the subscriber was disconnected because its backlog was full"
+// Causes of the drops from a full backlog; see TakeDrops.
+var (
+	backlogFull  = Cause{Overflow: true, Text: "the subscriber's backlog is full"}
+	disconnected = Cause{Overflow: true, Text: "the subscriber was disconnected because its backlog was full"}
 )
 
 // Put adds a message to an in-memory queue and enforces the limit. With policy.Block it drops
@@ -136,7 +136,7 @@ const (
 // first occurs, and the caller must then disconnect the consumer.
 func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.overflowed {
-		q.lost = append(q.lost, Drop{Cause: Cause{Text: disconnected}, Content: p.Content})
+		q.lost = append(q.lost, Drop{Cause: disconnected, Content: p.Content})
 		return false
 	}
 
@@ -191,7 +191,7 @@ func (q *Queue) overflow() {
 	q.overflowed = true
 	for _, l := range q.levels {
 		for _, m := range l.waiting {
-			q.dropMessage(m, Cause{Text: disconnected})
+			q.dropMessage(m, disconnected)
 		}
 		l.waiting = nil
 	}
@@ -233,7 +233,7 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 	if q.overLimit(limit) || q.exceedsEmptyQueueLimit(newest, limit) {
 		newestIndex := len(newest.level.waiting) - 1
 		newest.level.removeWaiting(newestIndex)
-		q.dropMessage(newest, Cause{Text: backlogFull})
+		q.dropMessage(newest, backlogFull)
 	}
 }
 
@@ -249,7 +249,7 @@ func (q *Queue) dropOldest(keep *Message) bool {
 			continue
 		}
 		l.removeWaiting(0)
-		q.dropMessage(oldest, Cause{Text: backlogFull})
+		q.dropMessage(oldest, backlogFull)
 		return true
 	}
 	return false
@@ -347,6 +347,3 @@ func (q *Queue) Discard() {
 	q.levels = nil
 	q.deferred = nil
 }
-
-// IsOverflow reports whether a drop reason means that the backlog was full.
-func IsOverflow(why string) bool { return why == backlogFull || why == disconnected }

@@ -51,6 +51,8 @@ type Cause struct {
 	Client string
 	// Selection tells whether an expired unfiltered copy gets a dead letter.
 	Selection Selection
+	// Overflow is true if the message was dropped because a subscriber's backlog was full.
+	Overflow bool
 }
 
 // Selection is the state of the selector evaluation for a dead message.
