@@ -2,10 +2,14 @@ package repl_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest/memnet"
+	"baton/repl"
+	"baton/repl/internal/groupcommit"
 )
 
 // Delayed proposals are always written eventually, even if no further proposal arrives or the
@@ -30,5 +34,30 @@ func TestGroupCommitAlwaysWritesDelayedProposals(t *testing.T) {
 				eventually(t, written, "all of %d are written", n)
 			}
 		}
+	})
+}
+
+func TestDeferrableBatchWaitsForTheNextProposal(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		a := newNode(t, "a")
+		a.lead(1, nil, func(c *repl.LeaderConfig) { c.Membership.Replicas = 1 })
+		proposeDeferrable := func() <-chan error {
+			batch := message("deferrable")
+			batch.SetDeferrable()
+			done := make(chan error, 1)
+			a.leader.Propose(batch, func(err error) { done <- err })
+			synctest.Wait()
+			require.Empty(t, done)
+			return done
+		}
+		a.mustCommit("first")
+		began := time.Now()
+		deferred := proposeDeferrable()
+		a.mustCommit("second")
+		require.NoError(t, result(t, deferred))
+		require.Zero(t, time.Since(began))
+
+		require.NoError(t, result(t, proposeDeferrable()))
+		require.Equal(t, groupcommit.MaxDelay, time.Since(began))
 	})
 }

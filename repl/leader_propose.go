@@ -100,7 +100,8 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 func (l *Leader) appendBatch(b *record.Batch, proposal *pendingProposal) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.joinGroup(proposal.size, proposal.at); err != nil {
+	err := l.joinGroup(b, proposal.at)
+	if err != nil {
 		return err
 	}
 	end, err := l.cfg.Log.Append(l.cfg.Epoch, l.Commit(), b)
@@ -133,16 +134,21 @@ func (l *Leader) queueProposal(proposal *pendingProposal) error {
 	return nil
 }
 
-// joinGroup delays log writes (see Log.Cork) if the next batch should wait for group commit. It
+// joinGroup delays log writes (see Log.Cork) if b should wait for group commit. It
 // returns an error if leadership has ended.
-func (l *Leader) joinGroup(size int, now time.Time) error {
+func (l *Leader) joinGroup(b *record.Batch, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
 		return l.mu.ended
 	}
 	outstanding := l.mu.waiting.len() + 1 // includes this proposal
-	delay := l.mu.group.Add(size, outstanding, now)
+	var delay bool
+	if b.Deferrable() {
+		delay = l.mu.group.AddDeferrable(b.Len(), outstanding, now)
+	} else {
+		delay = l.mu.group.Add(b.Len(), outstanding, now)
+	}
 	alreadyCorked := l.mu.groupDue != nil
 	if !delay || alreadyCorked {
 		return nil

@@ -74,6 +74,7 @@ type Batch struct {
 	count        uint32
 	work         Work
 	hasNonUrgent bool  // the batch has a record that may not use the disk reserve
+	deferrable   bool  // see SetDeferrable; not stored
 	requiredType Type  // highest record type above BaselineType, or 0
 	err          error // validation error of the first invalid record
 	shared       latestBody
@@ -252,6 +253,12 @@ func (b *Batch) RequiredType() Type { return b.requiredType }
 // Urgent reports whether all records in the batch are urgent. The log accepts an urgent batch even
 // when the disk is full.
 func (b *Batch) Urgent() bool { return !b.hasNonUrgent }
+
+// SetDeferrable states that no client waits for the batch, so that its write may wait for a later batch.
+func (b *Batch) SetDeferrable() { b.deferrable = true }
+
+// Deferrable reports whether SetDeferrable was called.
+func (b *Batch) Deferrable() bool { return b.deferrable }
 
 // BodyChecksum returns the checksum to pass to [Batch.Seal]. It is a separate step so that the log
 // can compute it outside its lock.

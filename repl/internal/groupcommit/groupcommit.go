@@ -7,6 +7,9 @@
 // repeated timeouts, the group waits for half as many, so that two groups alternate. If those waits
 // also time out, proposals are not delayed. PostgreSQL's commit_delay and commit_siblings apply the
 // same idea with fixed numbers.
+//
+// With too few proposals for such groups, a proposal that no client waits for can still share the write of
+// the next one. A send and the acknowledgement of the previous message then need one replication round, not two.
 package groupcommit
 
 import "time"
@@ -24,14 +27,17 @@ const (
 // Group counts the proposals delayed for the next write. The zero value is ready to use.
 type Group struct {
 	count, bytes int
+	deferred     bool // the group holds only proposals that no client waits for; see AddDeferrable
 
 	peak, lastPeak int // maximum outstanding proposals in the current and the previous period
 	groups         int // groups completed in the current period
 
-	fullBackoff backoff // backoff for waiting for a full group, counted in groups
-	halfBackoff backoff // backoff for waiting for half a group, counted in proposals
+	fullBackoff  backoff // backoff for waiting for a full group, counted in groups
+	halfBackoff  backoff // backoff for waiting for half a group, counted in proposals
+	deferBackoff backoff // backoff for waiting for an awaited proposal, counted in deferrable proposals
 
 	halfFullAt  time.Time     // time at which the group became half full
+	lastAwaited time.Time     // time of the latest proposal that a client waited for
 	lastLatency time.Duration // latest commit latency
 }
 
@@ -70,6 +76,38 @@ func (g *Group) Len() int { return g.count }
 // outstanding count includes this proposal. If Add returns false, the group is reset and the caller
 // must write all delayed proposals.
 func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
+	g.lastAwaited = now
+	if g.deferred {
+		g.deferBackoff.recordSuccess()
+	}
+	return g.add(size, outstanding, now)
+}
+
+// AddDeferrable is like Add, for a proposal that no client waits for. It also delays the write if an awaited
+// proposal is likely to follow within MaxDelay.
+func (g *Group) AddDeferrable(size, outstanding int, now time.Time) (wait bool) {
+	formsGroups := max(outstanding, g.peak, g.lastPeak) >= minSiblings
+	expectsAwaited := now.Sub(g.lastAwaited) <= g.lastLatency+MaxDelay
+	if formsGroups || !expectsAwaited || g.bytes+size >= maxBytes {
+		return g.add(size, outstanding, now)
+	}
+	if g.deferBackoff.skip > 0 {
+		g.deferBackoff.skip--
+		return g.add(size, outstanding, now)
+	}
+	g.deferred = true
+	g.count++
+	g.bytes += size
+	return true
+}
+
+// add adds a proposal that is not deferred. Such a proposal ends the wait of the deferred ones.
+func (g *Group) add(size, outstanding int, now time.Time) (wait bool) {
+	if g.deferred {
+		g.peak = max(g.peak, outstanding-g.count) // deferred proposals must not start group commit
+		g.reset()
+		return false
+	}
 	g.count++
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
@@ -101,8 +139,17 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 func (g *Group) Committed(latency time.Duration) { g.lastLatency = latency }
 
 // Expire resets a group that has waited for MaxDelay. It lowers the expected group size to the
-// given number of outstanding proposals.
+// given number of outstanding proposals. The expiry of deferred proposals affects only AddDeferrable.
 func (g *Group) Expire(outstanding int) {
+	if g.deferred {
+		// If nothing else is outstanding, the producer may have waited for these proposals, as it does
+		// when it closes a consumer before its next send.
+		if outstanding <= g.count {
+			g.deferBackoff.recordFailure()
+		}
+		g.reset()
+		return
+	}
 	_, strategy := g.targetSize()
 	strategy.recordFailure()
 	g.peak = outstanding
@@ -114,6 +161,7 @@ func (g *Group) Expire(outstanding int) {
 func (g *Group) reset() {
 	g.count = 0
 	g.bytes = 0
+	g.deferred = false
 	g.groups++
 	if g.groups == period {
 		g.groups = 0

@@ -105,3 +105,45 @@ func TestSlowProducerDoesNotDelayOthers(t *testing.T) {
 		require.Equal(t, want, burst(g, 8, 100), "the last one is %v late", late)
 	}
 }
+
+func TestDeferrableProposalSharesTheNextWrite(t *testing.T) {
+	g := new(groupcommit.Group)
+	require.False(t, g.AddDeferrable(100, 1, now), "no send has preceded it")
+	for range 100 {
+		require.False(t, g.Add(100, g.Len()+1, now))
+		require.Zero(t, g.Len())
+		require.True(t, g.AddDeferrable(100, 1, now.Add(groupcommit.MaxDelay)))
+	}
+	require.False(t, g.AddDeferrable(32<<10, 2, now), "the group is full")
+	require.False(t, g.AddDeferrable(100, 1, now.Add(2*groupcommit.MaxDelay)), "sends are not frequent")
+}
+
+func TestDeferredProposalsDoNotDelayASingleProducer(t *testing.T) {
+	for acks := range 20 {
+		g := new(groupcommit.Group)
+		for range 20 {
+			require.False(t, g.Add(100, g.Len()+1, now), "after %d deferrable proposals", acks)
+			for range acks {
+				g.AddDeferrable(100, g.Len()+1, now)
+			}
+		}
+	}
+}
+
+// A client that closes its consumer before each send waits for the commit of its acknowledgement.
+func TestExpiredDeferralsSuspendOnlyDeferrals(t *testing.T) {
+	g := new(groupcommit.Group)
+	expired := 0
+	for range 1000 {
+		g.Add(100, 1, now)
+		if g.AddDeferrable(100, 1, now) {
+			g.Expire(1)
+			expired++
+		}
+	}
+	require.Positive(t, expired)
+	require.Less(t, expired, 10)
+
+	require.True(t, g.Add(100, 16, now), "group commit is suspended")
+	require.Equal(t, "..............|", burst(g, 15, 100))
+}

@@ -25,6 +25,9 @@ func (h *Hub) proposeAcks(list []*AckSet) bool {
 	sets := mergeAdjacentSets(list)
 	p := &proposal.Proposal{}
 	AddAckRecords(p, sets) // the acks bypass p.Acks, because a refusal must not requeue the messages
+	if p.HasRecords() {
+		p.EnsureBatch(0).SetDeferrable()
+	}
 	outcome := h.Term.Commit(context.Background(), p)
 	needsRetry := outcome.End != proposal.Committed && !outcome.Permanent
 	if !needsRetry {

@@ -45,6 +45,10 @@ type Op struct {
 	synchronous bool // see opSource
 }
 
+// isAwaited reports whether a client may wait for the outcome of the operation. Only an acknowledgement without a
+// receipt is not awaited.
+func (op Op) isAwaited() bool { return op.Kind != OpAck || op.Receipt != "" }
+
 // extraBytes returns the memory of a receipt ID beyond the ordinary size, for which the limits on the
 // number of operations are enough.
 func (op *Op) extraBytes() int {
@@ -251,6 +255,9 @@ func (s *Session) Flush() error {
 	if p.HasRecords() {
 		batchBytes := p.EnsureBatch(0).Len()
 		s.hint = min(batchBytes, s.core.cfg.BatchBytes) // the next batch probably has a similar size
+		if !slices.ContainsFunc(ops, Op.isAwaited) {
+			p.EnsureBatch(0).SetDeferrable()
+		}
 	}
 	return s.submitProposal(p, ops)
 }

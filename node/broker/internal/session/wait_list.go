@@ -417,7 +417,7 @@ func (l *waitList) refuse(x *waitingOp, why error) {
 	}
 	mustClose := x.sends > 0 && l.mayBeUnnoticed(x) && s.noteFailedSend(why)
 	x.batch.End(proposal.Canceled)
-	needsAnswer := x.op.Kind != OpAck || x.op.Receipt != "" // the client learns of a dropped ack from the close
+	needsAnswer := x.op.isAwaited() // the client learns of a dropped ack from the close
 	// A JMS client would repeat a dropped commit until the connection closes, and then dead-letter its input.
 	isDroppedCommit := errors.Is(why, errCanceled) && x.consumes && x.source.synchronous && l.dropsAcks.Load()
 	if needsAnswer && !isDroppedCommit {
