@@ -113,38 +113,104 @@ func TestEveryPackageHasOneComment(t *testing.T) {
 	}
 }
 
-// pure lists the packages that hold safety rules. They use no clock, goroutine, file or socket.
+// pure lists the packages that use no clock, goroutine, file or socket.
 var pure = []string{
-	"store/record", "store/wal/internal/logstate", "repl/quorum", "repl/tracker",
-	"repl/election", "repl/election/forecast", "node/protocol/stomp",
-	"node/protocol/openwire", "node/broker/destination", "node/broker/jms",
-	"node/broker/jms/primitive", "node/broker/jms/xstream",
-	"node/protocol/openwireserver/convert", "node/protocol/openwireserver/deliverymode",
-	"node/broker/selector", "demo/history",
+	"cmd/internal/xmlimport",
+	"demo/history",
+	"demo/ledger",
+	"node/adminapi/failover",
+	"node/auth/revocation",
+	"node/broker/advisory",
+	"node/broker/destination",
+	"node/broker/internal/message",
+	"node/broker/internal/queue",
+	"node/broker/jms",
+	"node/broker/jms/primitive",
+	"node/broker/jms/xstream",
+	"node/broker/policy",
+	"node/broker/route",
+	"node/broker/selector",
+	"node/client/export",
+	"node/health",
+	"node/internal/readiness",
+	"node/listener",
+	"node/protocol/openwire",
+	"node/protocol/openwireserver/convert",
+	"node/protocol/openwireserver/deliverymode",
+	"node/protocol/stomp",
+	"node/znode",
+	"repl/election",
+	"repl/election/forecast",
+	"repl/internal/accept",
+	"repl/internal/diverge",
+	"repl/internal/groupcommit",
+	"repl/internal/pace",
+	"repl/internal/tally",
+	"repl/quorum",
+	"repl/repltest/sim",
+	"repl/selfcheck",
+	"repl/stall",
+	"repl/suspicion",
+	"repl/tracker",
+	"repl/wire",
+	"store/record",
+	"store/space",
+	"store/wal/internal/logstate",
+	"tui/diagram",
+	"tui/timeline",
+	"zkclient/devserver/wire",
 }
+
+// impureNames matches the names of the standard library that a pure package must not use, as in "os/exec.Command".
+var impureNames = regexp.MustCompile(`^(os|net|sync|syscall|context|path/filepath|io/ioutil|crypto/tls)[./]` +
+	`|^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$`)
+
+// pureNames matches the exceptions to impureNames: atomic counters, and the syntax of addresses and paths.
+var pureNames = regexp.MustCompile(`^(sync/atomic|net/netip|net/url)\.` +
+	`|^net\.(SplitHostPort|JoinHostPort|ParseIP)$|^path/filepath\.(Base|Clean|Dir|IsAbs|Join)$`)
+
+// pureWithMutex lists the pure packages whose state is safe for concurrent use.
+var pureWithMutex = []string{"demo/ledger", "node/adminapi/failover"}
 
 func TestDeterministicPackagesDoNoIO(t *testing.T) {
 	_, files := load(t)
+	for _, dir := range pure {
+		if !slices.ContainsFunc(files, func(f file) bool { return f.dir == dir }) {
+			t.Errorf("the pure package %s does not exist", dir)
+		}
+	}
 	for _, f := range files {
 		if f.test || !slices.Contains(pure, f.dir) {
 			continue
 		}
-		for _, imp := range f.ast.Imports {
-			if p, _ := strconv.Unquote(imp.Path.Value); slices.Contains([]string{"os", "net", "sync", "context", "path/filepath"}, p) {
-				t.Errorf("%s imports %s, but its package is pure", f.name, p)
+		imports := importPaths(f.ast)
+		for n := range ast.Preorder(f.ast) {
+			switch n := n.(type) {
+			case *ast.GoStmt:
+				t.Errorf("%s starts a goroutine, but its package is pure", f.name)
+			case *ast.SelectorExpr:
+				name := imports[types.ExprString(n.X)] + "." + n.Sel.Name
+				allowedMutex := name == "sync.Mutex" && slices.Contains(pureWithMutex, f.dir)
+				if impureNames.MatchString(name) && !pureNames.MatchString(name) && !allowedMutex {
+					t.Errorf("%s uses %s, but its package is pure", f.name, name)
+				}
 			}
 		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if _, ok := n.(*ast.GoStmt); ok {
-				t.Errorf("%s starts a goroutine, but its package is pure", f.name)
-			}
-			clockCalls := []string{"time.Now", "time.Since", "time.Until", "time.After"}
-			if c, ok := n.(*ast.CallExpr); ok && slices.Contains(clockCalls, callee(c)) {
-				t.Errorf("%s calls %s, but its package is pure", f.name, callee(c))
-			}
-			return true
-		})
 	}
+}
+
+// importPaths returns the paths that a file imports, by their names in that file.
+func importPaths(f *ast.File) map[string]string {
+	paths := map[string]string{}
+	for _, spec := range f.Imports {
+		importPath, _ := strconv.Unquote(spec.Path.Value)
+		name := path.Base(importPath)
+		if spec.Name != nil {
+			name = spec.Name.Name
+		}
+		paths[name] = importPath
+	}
+	return paths
 }
 
 func callee(c *ast.CallExpr) string {
