@@ -65,6 +65,7 @@ type sink struct {
 	takes      int
 	begin      func()            // hook that Receive calls; may be nil
 	write      func(n int) error // called before the n-th byte is kept; may be nil
+	finish     func()            // hook that Finish calls; may be nil
 }
 
 func (t *sink) Receive(m []byte) (repl.IncomingSnapshot, error) {
@@ -105,6 +106,9 @@ func (t *sink) Write(c wire.Chunk) error {
 }
 
 func (t *sink) Finish(context.Context) error {
+	if t.finish != nil {
+		t.finish()
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.finished = true
