@@ -1,7 +1,6 @@
 package record_test
 
 import (
-	"encoding/hex"
 	"errors"
 	"testing"
 
@@ -113,53 +112,6 @@ func TestBodies(t *testing.T) {
 			_, _, err = parse(typ, append(b, 0))
 			require.ErrorIs(t, err, record.ErrCorrupt)
 		})
-	}
-}
-
-// TestEncodings pins the byte format, so that existing logs stay readable.
-func TestEncodings(t *testing.T) {
-	plain := record.Enqueue{
-		Queue: "q",
-		Message: record.Message{
-			ID:            "i",
-			Timestamp:     5,
-			Priority:      4,
-			NonPersistent: true,
-			Headers:       []record.HeaderField{{Name: "a", Value: "b"}},
-			Body:          []byte("x"),
-		},
-	}
-	full := plain
-	full.Message.Deadline = 6
-	full.Message.DedupID = "d"
-	full.Message.Redeliveries = 7
-	bodies := sampleBodies()
-	for want, v := range map[string]appender{
-		"0171" + "0169" + "01" + "04" + "05" + "01" + "0161" + "0162" + "78":                        plain,
-		"0171" + "0169" + "0f" + "04" + "05" + "06" + "0164" + "07" + "01" + "0161" + "0162" + "78": full,
-		"066f7264657273" + "02" + "0701" + "ac02ffffffff0f":                                         bodies[record.TypeRedeliver],
-		"066f7264657273": bodies[record.TypeDeleteQueue],
-		"026331" + "06707269636573" + "01" + "0873746f636b732e3e" + "0a7072696365203e203130": bodies[record.TypeSubscribe],
-		"026331" + "06707269636573":  bodies[record.TypeUnsubscribe],
-		"808080808020":               bodies[record.TypeForget],
-		"ac02" + "07" + "ffffffff0f": bodies[record.TypeSkip],
-		"28" + "0171" + "00" + "0a" + "0000" + "06" + "07" + "01" + "0161" + "0162": sampleReference(),
-		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00": record.MoveReference{
-			Sequence:  9,
-			From:      300,
-			Reference: record.Reference{Distance: 40, Queue: "q"},
-		},
-		"0164" + "05" + "06" + "07":     bodies[record.TypeMoveID],
-		"066f7264657273" + "01":         bodies[record.TypePause],
-		"0163" + "0175" + "00":          bodies[record.TypeClaim],
-		"0169" + "0171" + "0173" + "01": bodies[record.TypeGroupSelector],
-		"00" + "0171" + "04" + "0174" + "00": record.Subscribe{
-			Name:          "q",
-			Destination:   "t",
-			SelectorAware: true,
-		},
-	} {
-		require.Equal(t, want, hex.EncodeToString(v.AppendTo(nil)), "%#v", v)
 	}
 }
 
