@@ -1,6 +1,7 @@
 package jms_test
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,6 +24,32 @@ func TestEnvelopeStoredFormat(t *testing.T) {
 	}}
 	require.Equal(t, stored, e.AppendHeaders(nil))
 	require.Equal(t, e, jms.EnvelopeOf(stored))
+}
+
+func TestEnvelopeKindAndFlagFormat(t *testing.T) {
+	for prefix, e := range map[string]jms.Envelope{
+		"\x17\x00": {Kind: jms.Message},
+		"\x18\x00": {Kind: jms.BytesMessage},
+		"\x19\x00": {Kind: jms.MapMessage},
+		"\x1a\x00": {Kind: jms.ObjectMessage},
+		"\x1b\x00": {Kind: jms.StreamMessage},
+		"\x1c\x01": {Kind: jms.TextMessage, Compressed: true},
+		"\x1d\x00": {Kind: jms.BlobMessage},
+	} {
+		e.Properties = []byte("p")
+		stored := []record.HeaderField{{Name: "baton-openwire", Value: prefix + "p"}}
+		require.Equal(t, stored, e.AppendHeaders(nil))
+		require.Equal(t, e, jms.EnvelopeOf(stored))
+	}
+}
+
+func TestPortableFormat(t *testing.T) {
+	portable := jms.Portable{Kind: jms.TextMessage, NullText: true, Properties: []byte("p")}
+	headers := map[string]string{"baton-jms-0": "HAFw"} // 1c 01 70 in base64
+	require.Equal(t, headers, maps.Collect(portable.Headers()))
+	decoded, err := jms.ParsePortable(func(name string) string { return headers[name] })
+	require.NoError(t, err)
+	require.Equal(t, portable, decoded)
 }
 
 func TestLongEnvelopeSpansHeaders(t *testing.T) {
