@@ -15,13 +15,14 @@ import org.apache.activemq.ActiveMQConnectionFactory;
  * With "consume", prints and acknowledges the messages of that queue.
  */
 public class Tasks {
+    // connectionTimeout limits the wait for a host that is down.
     static final String BROKERS = System.getenv().getOrDefault("BROKERS",
-            "tcp://127.0.0.1:61616,tcp://127.0.0.1:61626,tcp://127.0.0.1:61636");
+            "tcp://127.0.0.1:61616?connectionTimeout=2000,"
+            + "tcp://127.0.0.1:61626?connectionTimeout=2000,"
+            + "tcp://127.0.0.1:61636?connectionTimeout=2000");
 
-    // The failover transport reconnects. maxInactivityDuration is the heartbeat timeout.
-    static final String URI = "failover:(" + BROKERS + ")?maxReconnectDelay=500"
-            + "&nested.connectionTimeout=5000&nested.wireFormat.maxInactivityDuration=5000"
-            + "&nested.wireFormat.maxInactivityDurationInitalDelay=3000"; // ActiveMQ's spelling
+    // The failover transport reconnects.
+    static final String URI = "failover:(" + BROKERS + ")?maxReconnectDelay=500";
 
     public static void main(String[] args) throws JMSException {
         try (Connection connection = new ActiveMQConnectionFactory(URI).createConnection()) {
