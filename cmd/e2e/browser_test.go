@@ -35,11 +35,16 @@ type browser struct {
 
 // startBrowser runs Chromium until the test ends.
 func startBrowser(t *testing.T, flags ...string) *browser {
+	return startBrowserCommand(t, exec.Command("chromium"), flags...)
+}
+
+// startBrowserCommand is like startBrowser, but appends Chromium's flags to cmd and runs it.
+func startBrowserCommand(t *testing.T, cmd *exec.Cmd, flags ...string) *browser {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		missing(t, "chromium is not installed: %v", err)
 	}
 	dir := t.TempDir()
-	cmd := exec.Command("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+	cmd.Args = append(cmd.Args, "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--disable-sync", "--user-data-dir="+filepath.Join(dir, "profile"), "--remote-debugging-pipe",
 		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 	cmd.Args = append(cmd.Args, flags...)

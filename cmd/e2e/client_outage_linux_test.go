@@ -1,26 +1,95 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"baton/cmd/batontest"
+	"baton/node/client"
 )
+
+// TestJavaClientsSurviveHostLoss drops the packets of the leader's host. It is the short variant of
+// TestCompareFailoverAfterHostLoss.
+func TestJavaClientsSurviveHostLoss(t *testing.T) {
+	batontest.Long(t, "starts ZooKeeper, three nodes and four Java clients in network namespaces")
+	c := newHostLossCluster(newHosts(t))
+	c.startJavaClients("javax")
+	election, outages := c.loseHost(c.placeLeader(false, 1))
+	t.Logf("new leader after %v; outages: %v", election, outages)
+}
+
+// TestCompareFailoverAfterHostLoss drops the packets of the leader's host while three versions of the Java client
+// and all examples run. Every client must resume, and every confirmed message must arrive. The test prints the
+// table of docs/performance.md.
+func TestCompareFailoverAfterHostLoss(t *testing.T) {
+	rounds := failoverRounds(t)
+	c := newHostLossCluster(newHostsIn(t, t.TempDir())) // the measurement includes the syncs of a real disk
+	c.startExample("Go example", goExample(t))
+	c.startExample("Python example", pyPIExample(t))
+	c.startExample("Node.js example", nodeExample(t))
+	c.startBrowserExample()
+	c.startExample("JMS example", jmsExample(t))
+	c.startExample("Spring Boot example", springBootExample(t))
+	for _, profile := range []string{"javax", "jakarta-6.1", "jakarta"} {
+		c.startJavaClients(profile)
+	}
+
+	const newLeader = "New leader is ready"
+	measure := func(withZooKeeperLeader bool) map[string][]time.Duration {
+		times := map[string][]time.Duration{}
+		for round := range rounds {
+			// A Java client checks for silence every 3 s, or 15 messages. The rounds spread the faults over that period.
+			messages := 1 + 15*round/rounds
+			election, outages := c.loseHost(c.placeLeader(withZooKeeperLeader, messages))
+			t.Logf("round %d: new leader after %v; outages: %v", round+1, election, outages)
+			times[newLeader] = append(times[newLeader], election)
+			for name, outage := range outages {
+				times[name] = append(times[name], outage)
+			}
+		}
+		return times
+	}
+	separate := measure(false)
+	shared := measure(true)
+
+	var table strings.Builder
+	table.WriteString("| | ZooKeeper's leader on another host | ZooKeeper's leader on the lost host |\n|---|---|---|\n")
+	addRow := func(name string) {
+		fmt.Fprintf(&table, "| %s | %s | %s |\n", name, describeSpread(separate[name]), describeSpread(shared[name]))
+	}
+	addRow(newLeader)
+	for _, each := range c.clients {
+		addRow(each.name)
+	}
+	t.Logf("medians and ranges of %d rounds:\n%s", rounds, &table)
+}
+
+// failoverRounds returns how often a measurement repeats each fault. It skips the test unless measurements are enabled.
+func failoverRounds(t *testing.T) int {
+	if os.Getenv("BATON_COMPARE_FAILOVER") == "" {
+		t.Skip("measures time: runs with BATON_COMPARE_FAILOVER=1")
+	}
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("BATON_FAILOVER_ROUNDS"), "7"))
+	require.NoError(t, err, "BATON_FAILOVER_ROUNDS")
+	require.Positive(t, rounds, "BATON_FAILOVER_ROUNDS")
+	return rounds
+}
 
 // TestCompareFailoverByFault prints how long a JMS producer waits after each kind of leader failure. The cluster
 // has the settings of baton cluster init, and the client has those of docs/clients.md. See docs/performance.md.
 func TestCompareFailoverByFault(t *testing.T) {
-	if os.Getenv("BATON_COMPARE_FAILOVER") == "" {
-		t.Skip("measures time: runs with BATON_COMPARE_FAILOVER=1")
-	}
-	const rounds = 7
+	rounds := failoverRounds(t)
 	signals := []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGSTOP}
 	elections := map[syscall.Signal][]time.Duration{}
 	waits := map[syscall.Signal][]time.Duration{}
@@ -65,19 +134,18 @@ func TestCompareFailoverByFault(t *testing.T) {
 
 // produceJMS starts a JMS producer that connects to the nodes with TLS. It does not support producer.end.
 func (h *hosts) produceJMS(login, passcode string) *producer {
-	trustStore := filepath.Join(h.dir, "trust.p12")
-	h.run(exec.Command("keytool", "-importcert", "-noprompt", "-file", filepath.Join(h.dir, "prod", "ca.crt"),
-		"-keystore", trustStore, "-storepass", "changeit"))
-	uri := fmt.Sprintf("failover:(ssl://%s:61616,ssl://%s:61616,ssl://%s:61616)", h.address(1), h.address(2), h.address(3)) +
-		"?maxReconnectDelay=500&nested.connectionTimeout=5000&nested.soTimeout=5000&nested.soWriteTimeout=15000" +
-		"&nested.wireFormat.maxInactivityDuration=5000&nested.wireFormat.maxInactivityDurationInitalDelay=3000"
+	trustStore := h.createTrustStore()
+	uri := client.JMSURI(h.nodeAddresses("%s:61616"), true)
 	java := javac(h.t, filepath.Join("testdata", "outage"), "jakarta")
 	return h.startProducer(h.in(0, java("Producer", uri, login, passcode, trustStore).Args...))
 }
 
-// describeSpread returns the median, the minimum and the maximum of an odd number of durations.
+// describeSpread returns the median, the minimum and the maximum of the durations.
 func describeSpread(durations []time.Duration) string {
 	sorted := slices.Sorted(slices.Values(durations))
-	median := sorted[len(sorted)/2]
+	median := (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+	if median >= time.Second {
+		return fmt.Sprintf("%.1f s (%.1f to %.1f)", median.Seconds(), sorted[0].Seconds(), sorted[len(sorted)-1].Seconds())
+	}
 	return fmt.Sprintf("%d ms (%d to %d)", median.Milliseconds(), sorted[0].Milliseconds(), sorted[len(sorted)-1].Milliseconds())
 }

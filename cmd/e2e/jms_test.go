@@ -61,7 +61,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	for _, source := range sources {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
-		if profile == "jakarta" { // ActiveMQ 6 uses the jakarta names for the same interfaces
+		if strings.HasPrefix(profile, "jakarta") { // ActiveMQ 6 uses the jakarta names for the same interfaces
 			text = []byte(strings.ReplaceAll(string(text), "javax.jms", "jakarta.jms"))
 		}
 		source = filepath.Join(made, filepath.Base(source))

@@ -23,6 +23,13 @@
         <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>jakarta-6.1</id>
+      <dependencies>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>6.1.8</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
+      </dependencies>
+    </profile>
     <profile> <!-- ActiveMQ's own tests, and what they call -->
       <id>suite</id>
       <dependencies>
