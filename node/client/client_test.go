@@ -624,3 +624,17 @@ func TestLocalhostPasswordIsSentOnlyToLoopback(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, local.Addr(), peer.Remote)
 }
+
+// An OpenWire port closes the connection when it receives a STOMP frame.
+func TestDialExplainsAConnectWithoutResponse(t *testing.T) {
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		local, remote := net.Pipe()
+		go func() {
+			defer remote.Close()
+			remote.Read(make([]byte, 4096))
+		}()
+		return local, nil
+	}
+	_, err := client.Dial(within(t), client.Config{Addresses: []string{"a:61616"}, MaxReconnectAttempts: 1, Dial: dial})
+	require.ErrorContains(t, err, "STOMP port")
+}
