@@ -67,7 +67,7 @@
 // A removed tail is first copied to DIR/diverged, unless the disk is full.
 //
 // Meta.Loss holds a lower and an upper bound for the previous end of the log. It is saved before the
-// log is shortened or quarantined, and is cleared after a leader has repaired the log.
+// log is shortened, quarantined or deleted, and is cleared after a leader has repaired the log.
 //
 // A quarantined log is never deleted automatically. In a forced recovery, [Store.Salvage] copies its
 // intact prefix into a new log. A prefix that ends below the applied position in START is unusable,

@@ -111,19 +111,11 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 // beyond that end; the store then gets a new incarnation instead. Preconditions and error handling
 // are as for [Store.Install].
 func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
-	p := s.Log().Positions()
-	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}
-	recordLoss := func(m *Meta) {
-		m.addLoss(record.Loss{Known: end, Possible: end})
-		if newDisk {
-			m.resetIncarnation()
-		}
-	}
 	moveLog := func() (err error) {
 		moved, err = s.moveToQuarantine()
 		return err
 	}
-	err = s.beginEmptyLog(recordLoss, moveLog)
+	err = s.beginEmptyLog(newDisk, moveLog)
 	if err != nil {
 		return "", fmt.Errorf("quarantine the log: %w", err)
 	}

@@ -11,8 +11,8 @@ type LogEnd struct {
 type Storage struct {
 	// End is the end of the current log.
 	End LogEnd `json:"end"`
-	// LostEnd is the furthest position that the log may have reached before a storage fault. It is
-	// zero if there was no fault, or if a leader has repaired the log.
+	// LostEnd is the furthest position that the log may have reached before a storage fault, or before its
+	// deletion for a snapshot. It is zero if neither has happened, or if a leader has repaired the log.
 	LostEnd LogEnd `json:"lost_end,omitzero"`
 	// Corruption describes the corruption found in the current log, if any.
 	Corruption string `json:"corruption,omitempty"`

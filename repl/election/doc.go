@@ -82,7 +82,8 @@
 //
 //   - A seal counts towards the quorum only if the winner's log reaches the voter's Loss.Possible.
 //     This covers the shared voter of the argument.
-//   - A voter whose log is known to lack data is a witness. It cannot win.
+//   - A voter whose log is known to lack data is a witness. It cannot win. This includes a
+//     follower that has deleted its log to make space for a snapshot.
 //   - A witness whose corrupt log is complete may lead briefly as a donor, without clients, so that
 //     an intact log can copy its tail and then be elected.
 //   - A torn write can look like corruption. If every voter and every learner has sealed, no
@@ -109,7 +110,8 @@
 // the change and never reverts it.
 //
 // If ZooKeeper loses a change, every quorum of the old members includes a node whose log records
-// it. That node does not stand for election. It writes the newer membership back.
+// it. That node does not stand for election. It writes the newer membership back. If that node has
+// become a witness, its seal counts only for a log that also records the change.
 //
 // The --replicas flag sets the size of a new cluster. A higher value never adds members.
 // cluster_size.go derives the size from the flag, the log and the cluster znode. admission.go

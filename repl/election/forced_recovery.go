@@ -209,7 +209,7 @@ func (v View) describeNewDisks() string {
 		return ""
 	}
 	slices.Sort(ids)
-	return fmt.Sprintf("%s cannot vote after a disk replacement, a full disk, a rollback or the loss of the META file",
+	return fmt.Sprintf("%s cannot vote after a disk replacement, a rollback or the loss of the META file",
 		strings.Join(ids, " and "))
 }
 
@@ -226,7 +226,7 @@ func (v View) describeDataLoss(sealed []Member) string {
 	for _, m := range slices.Concat(sealed, sealedFor(v.learners(), v.Cluster)) {
 		switch {
 		case usableEnd.Before(m.Loss.Known):
-			lost = append(lost, fmt.Sprintf("the log of %s is corrupt (it previously ended at %v)", m.Node, m.Loss.Known))
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or was deleted (it previously ended at %v)", m.Node, m.Loss.Known))
 		case usableEnd.Before(m.knownEnd()):
 			lost = append(lost, fmt.Sprintf("the log of learner %s ends at %v", m.Node, m.logEnd()))
 		case usableEnd.Before(m.Loss.Possible):

@@ -121,8 +121,8 @@ type Member struct {
 	Suspect     record.Epoch // epoch whose leader the node suspects, or 0
 	Weight      int          // election tie-break; the higher weight wins
 	Address     string       // replication address while the node leads, otherwise ""
-	// Loss is set after a storage fault. It holds a lower and an upper bound for the former end of
-	// the log. A witness publishes a Loss and a Ballot, but no Position.
+	// Loss is set after a storage fault or the deletion of the log. It holds a lower and an upper bound
+	// for the former end of the log. A witness publishes a Loss and a Ballot, but no Position.
 	Loss record.Loss
 	// Unreachable lists the IDs of the running nodes to whose replication port this node cannot connect.
 	Unreachable []string

@@ -102,6 +102,19 @@ func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
 	require.Zero(t, p.loop.Self.PublishedLoss())
 }
 
+func TestEarlierCatchUpDoesNotClearTheLossOfADeletedLog(t *testing.T) {
+	p := startLoop(threeMemberView(), self("n2"))
+	p.loop.LinkIsInSync()
+	loss := record.Loss{Known: end5(120), Possible: end5(120)}
+	p.loop.ReplaceLog(func() bool {
+		p.end = 0
+		p.loss = loss
+		return true
+	})
+	p.loop.Advance()
+	require.Equal(t, loss, p.loop.Self.PublishedLoss())
+}
+
 // ZooKeeper was rolled back to a copy in which n1 is a learner. Before the rollback, n1 may have
 // been promoted and may have committed up to position 200 together with n3. The log of n3 is
 // damaged, and the log of n2 ends at position 100.
@@ -116,7 +129,7 @@ func TestElectionWithPossibleLossIncludesLearners(t *testing.T) {
 		{
 			"the learner has lost newer records",
 			[3]voter{{-1, 200, 200}, intact, damaged},
-			"the log of n1 is corrupt (it previously ended at position 200",
+			"the log of n1 is corrupt or was deleted (it previously ended at position 200",
 		},
 		{"the learner has newer records", [3]voter{{position: 200}, intact, damaged}, "the log of learner n1 ends at position 200"},
 		{"the learner is stopped", [3]voter{{}, intact, damaged}, "start n1, which may have the data"},

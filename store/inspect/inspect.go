@@ -196,7 +196,7 @@ func (w *Walker) checkLoss() {
 		File:     filepath.Join(w.Dir, "META"),
 		Position: w.End,
 		Expected: "a log that reaches " + w.meta.Loss.Known.String(),
-		Found:    "a log that was shortened by a storage fault",
+		Found:    "a log that was shortened by a storage fault, or deleted to make space for a snapshot",
 		Remedy:   remedyRepair,
 	})
 }
