@@ -42,6 +42,7 @@ const (
 	BugIgnoreLoggedMembership     // a node ignores a newer membership in its own log
 	BugLossForgotten              // a node with a corrupt log votes as if it had lost no data
 	BugRollbackIgnored            // a node does not check for a disk rollback
+	BugDeletionForgotten          // a follower deletes its log for a snapshot, and records no loss
 
 	// The remaining bugs break only liveness.
 	BugReportOnlyInZnode      // heartbeats do not carry the leader's report
@@ -57,6 +58,7 @@ func (b Bug) String() string {
 	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes",
 		"leader-resumes", "no-refusal-after-seal", "commit-old-epoch", "decided-twice", "ack-counted-twice",
 		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored",
+		"deletion-forgotten",
 		"report-only-in-znode", "report-only-in-heartbeats", "no-deadline", "no-sit-out", "no-quiet-period", "idle-leader-stalls"}[b]
 }
 
@@ -99,6 +101,7 @@ type Result struct {
 	Changed       int           // number of completed membership changes
 	FaultsApplied int
 	Forced        int    // number of forced recoveries
+	DeletedLogs   int    // number of logs that followers have deleted for a snapshot
 	Undetectable  int    // losses of committed entries that the fault model allows
 	Stuck         string // why the check of the recovery was skipped, or ""
 	Outages       Outages

@@ -24,7 +24,7 @@
 // The simulated environment has these parts:
 //
 //   - Disks with a META file and a partly flushed log. They can be replaced, trimmed, or lose power
-//     during a write.
+//     during a write. A follower may have to delete a superseded log before a snapshot fits.
 //   - Connections with individual delays, and partitions in one or both directions.
 //   - Hosts that lose only large frames, so that handshakes succeed and replication does not.
 //   - Clocks with different offsets and speeds.
@@ -120,6 +120,7 @@
 //	the seal of a node that sits out counts                       no         yes
 //	a damaged node votes with its shortened log                   yes        no
 //	a rollback of a data directory is ignored                     yes        no
+//	a follower deletes its log and records no loss                yes        no
 //
 // Runs with Config.Liveness must detect the bugs for which [Bug.BreaksLiveness] is true.
 //

@@ -171,20 +171,33 @@ func (s *Sim) wipeDisk(n *node) {
 		return
 	}
 	s.recordStorageFault(n, "the disk is replaced")
+	if s.chance(1, 2) {
+		s.expireSession(n) // no member znode then shows what the old disk had sealed
+	}
 	n.powerOff()
 	n.newDisk()
 	s.after(s.faultDuration(), n.start)
 }
 
-// trimLog discards a random prefix of the node's applied and flushed log.
+// trimLog discards a random prefix of the node's applied and flushed log. Half of the calls discard as much
+// as possible, so that the log often supersedes that of a lagging follower.
 func (s *Sim) trimLog(n *node) {
 	d := n.disk
 	if !n.isRunning() {
 		return
 	}
 	if end := min(n.proc.applied, d.flushed); end > 0 {
-		d.start = max(d.start, d.log[s.rng.IntN(end)].at)
+		first := min(s.rng.IntN(2*end), end-1)
+		d.start = max(d.start, d.log[first].at)
 		s.tracef("%s retains its log from %d on", n.id, d.start)
+	}
+}
+
+// trimBeforeAttach trims a leader's log when a follower connects, if that fault is enabled. A trim at a random time
+// rarely occurs while a follower lags.
+func (s *Sim) trimBeforeAttach(leader *node) {
+	if s.swarm.trim && s.now < s.cfg.Faulty {
+		s.trimLog(leader)
 	}
 }
 

@@ -319,7 +319,8 @@ func (f *link) handlePosition(m message) {
 }
 
 // handleSnapshot validates a snapshot. After a flush delay it ends the link and asks the role loop
-// to install the snapshot.
+// to install the snapshot. A superseded log is deleted instead if the snapshot does not fit beside it. That is the
+// case on a full disk, and at random on other disks.
 func (f *link) handleSnapshot(m message) {
 	d := f.proc.node.disk
 	verdict, why := accept.CheckSnapshot(m.at, accept.Log{
@@ -332,11 +333,39 @@ func (f *link) handleSnapshot(m message) {
 	}
 	attempt := f.attempt
 	f.proc.afterDiskWrite(func() {
-		if f.isCurrent(attempt) {
-			f.stop()
-			f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
+		if !f.isCurrent(attempt) {
+			return
 		}
+		f.stop()
+		n := f.proc.node
+		superseded := accept.Superseded(m.start, accept.Log{Start: d.start, End: d.end()})
+		if superseded && (n.isFull() || n.sim.chance(3, 4)) {
+			f.onNoSpaceForSnapshot()
+			return
+		}
+		f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
 	})
+}
+
+// onNoSpaceForSnapshot asks the role loop to delete the log. While random faults are injected, the node may
+// crash during the deletion, or the leader may crash before it sends another snapshot.
+func (f *link) onNoSpaceForSnapshot() {
+	n := f.proc.node
+	s := n.sim
+	mayCrash := s.now < s.cfg.Faulty && (s.swarm.kill || s.swarm.power)
+	kind := withoutPowerLoss
+	if s.swarm.power {
+		kind = withPowerLoss
+	}
+	if mayCrash && s.chance(1, 6) {
+		n.recordDeletion()
+		s.crashNode(n, kind)
+		return
+	}
+	f.post((*role).deleteLog)
+	if mayCrash && s.chance(1, 2) {
+		s.crashNode(s.byID[f.leader], kind)
+	}
 }
 
 // setCommit records the leader's commit position and applies the committed entries.

@@ -25,6 +25,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		sim.BugIgnoreLoggedMembership: 7,
 		sim.BugLossForgotten:          9,
 		sim.BugRollbackIgnored:        91,
+		sim.BugDeletionForgotten:      28,
 		sim.BugReportOnlyInZnode:      42,
 		sim.BugReportOnlyInHeartbeats: 13,
 		sim.BugNoDeadline:             16,

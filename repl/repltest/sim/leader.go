@@ -486,6 +486,7 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 	follower.session = c
 	follower.Prog.Lost()
 
+	l.proc.node.sim.trimBeforeAttach(l.proc.node)
 	verdict := diverge.Decide(d.divergeLog(), m.log, l.epoch)
 	needsSnapshot := m.forceSnapshot || verdict.Kind == diverge.Snapshot
 	if needsSnapshot && !l.donor {

@@ -54,6 +54,7 @@ func (s *Sim) swarmForMix(mix faultMix, random swarm) swarm {
 		transfer:      random.transfer,
 		slowDisk:      random.slowDisk,
 		zkCut:         random.zkCut,
+		trim:          random.trim,
 		every:         min(random.every, 500*time.Millisecond),
 		delay:         random.delay,
 		zkDelay:       min(random.zkDelay, 20*time.Millisecond),

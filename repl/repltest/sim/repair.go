@@ -59,6 +59,27 @@ func (r *role) Salvage() bool {
 	return true
 }
 
+// deleteLog models store.Clear.
+func (r *role) deleteLog() {
+	n := r.proc.node
+	r.ReplaceLog(func() bool {
+		n.recordDeletion()
+		n.disk.replaceLog(nil, 0)
+		r.proc.logReplaced(0)
+		n.sim.deletedLogs++
+		return true
+	})
+}
+
+// recordDeletion records the end of the log as a loss, which is the first step of its deletion.
+func (n *node) recordDeletion() {
+	end := n.disk.logEnd()
+	n.sim.tracef("%s: deletes its log, which ends at %v", n.id, end)
+	if n.sim.cfg.Bug != BugDeletionForgotten {
+		n.disk.addLoss(record.Loss{Known: end, Possible: end})
+	}
+}
+
 // logReplaced resets the applied position for a new log, and caps the known commit position.
 func (p *process) logReplaced(commit record.Position) {
 	p.node.logRewrites++

@@ -31,6 +31,7 @@ type Sim struct {
 	faults int
 
 	storageFaults int // number of disk faults other than power losses
+	deletedLogs   int // see Result.DeletedLogs
 
 	zkDataLostAt time.Duration     // time of the last ZooKeeper wipe or rollback, or 0
 	counted      map[string]string // most recently registered incarnation by node ID
@@ -83,6 +84,7 @@ func Run(cfg Config) Result {
 		Changed:       s.check.changes,
 		FaultsApplied: s.faults,
 		Forced:        len(s.check.forcedEpochs),
+		DeletedLogs:   s.deletedLogs,
 		Undetectable:  s.check.undetectable,
 		Stuck:         stuck,
 		Outages:       s.live.outages,

@@ -125,7 +125,7 @@ func runRandomSeeds(t *testing.T, d time.Duration) {
 }
 
 type total struct {
-	runs, bad, stuck, events, elections, faults, acked, changes, forced, undetectable int
+	runs, bad, stuck, events, elections, faults, acked, changes, deleted, forced, undetectable int
 
 	outages map[int]sim.Outages // by cluster size
 }
@@ -134,6 +134,7 @@ type total struct {
 func (s *total) run(t *testing.T, cfg sim.Config) {
 	r := sim.Run(cfg)
 	s.runs++
+	s.deleted += r.DeletedLogs
 	s.forced += r.Forced
 	s.undetectable += r.Undetectable
 	s.changes += r.Changed
@@ -158,8 +159,8 @@ func (s *total) run(t *testing.T, cfg sim.Config) {
 
 func (s *total) log(t *testing.T) {
 	t.Logf("%d seeds: %d leaderships, %d changes of the members, %d faults, %d proposals acknowledged, %d events; "+
-		"%d forced recoveries, %d undetectable losses, %d ended with a disk of another cluster",
-		s.runs, s.elections, s.changes, s.faults, s.acked, s.events, s.forced, s.undetectable, s.stuck)
+		"%d deleted logs, %d forced recoveries, %d undetectable losses, %d ended with a disk of another cluster",
+		s.runs, s.elections, s.changes, s.faults, s.acked, s.events, s.deleted, s.forced, s.undetectable, s.stuck)
 	for _, replicas := range slices.Sorted(maps.Keys(s.outages)) {
 		t.Logf("%d replicas with a healthy majority: %+v", replicas, s.outages[replicas])
 	}
