@@ -48,13 +48,13 @@ func (e *dedupExpirer) Expire(ctx context.Context) error {
 		if err := cfg.AwaitApplied(); err != nil {
 			return err
 		}
+		ix := cfg.Index()
 		window := index.DedupWindow{
 			Count:     uint64(cfg.Count),
 			Bytes:     record.Position(e.windowBytes()),
 			Since:     time.Now().Add(-cfg.Window),
-			MoveBelow: cfg.MoveBelow(),
+			MoveBelow: max(cfg.MoveBelow(), e.smallestDiskStart(ix)),
 		}
-		ix := cfg.Index()
 		step := index.DedupStep{}
 		err := ix.Read(func() (err error) {
 			step, err = ix.NextDedupStep(window, dedupBatchIDs)
@@ -81,6 +81,17 @@ func (e *dedupExpirer) windowBytes() int64 {
 		return min(e.cfg.Bytes, disk.Headroom())
 	}
 	return e.cfg.Bytes
+}
+
+// smallestDiskStart returns the position below which the smallest disk has no space for the log that the IDs retain, or 0.
+// These IDs are moved, because the disk of one follower must not shorten the window.
+func (e *dedupExpirer) smallestDiskStart(ix *index.Index) record.Position {
+	distance, limited := e.cfg.Space().Smallest().DedupDistance(int64(ix.DedupIDs()))
+	if !limited {
+		return 0
+	}
+	applied, _ := ix.Applied()
+	return applied - min(applied, record.Position(distance))
 }
 
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because

@@ -5,7 +5,7 @@
 //
 //   - Queued messages may use half of the capacity that a quorum of the running voters has; see [State.StoreLimit].
 //   - Compaction starts when the log holds more garbage than the disk has free space beyond the headroom, or beyond a
-//     copy of the oldest segment if that is larger.
+//     copy of the oldest segment if that is larger. The disk that counts is that of [State.Smallest].
 //   - Only acknowledgements, deletions and compaction may use the headroom. A leader that has no other space transfers its
 //     leadership if a quorum has more.
 //   - Below twice the headroom, a node keeps less log for lagging members and deduplication.
@@ -60,6 +60,13 @@ func (s State) nearlyFullBytes() int64 { return s.Headroom() * 3 / 2 }
 
 // ToReclaim returns the bytes that the node should free, so that producers need not wait for retention.
 func (s State) ToReclaim() int64 { return max(2*s.Headroom()-s.Free, 0) }
+
+// DedupDistance returns the distance in bytes from the end of the log beyond which deduplication IDs must be moved, so
+// that they do not retain more log than fits on the disk. ids is their number. limited is false if the disk has space.
+func (s State) DedupDistance(ids int64) (bytes int64, limited bool) {
+	// The distance must exceed the size of all moves, or they would cause further moves. The factor allows for long IDs.
+	return max(s.Headroom(), 4*ids*dedupIDBytes), s.ToReclaim() > 0
+}
 
 // garbage returns the bytes that only compaction or the consumption of older messages can free.
 func (s State) garbage() int64 { return s.Log - s.Obsolete - s.Live }

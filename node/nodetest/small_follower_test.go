@@ -1,0 +1,44 @@
+package nodetest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
+	"baton/node/adminapi"
+)
+
+// An unread queue and a deduplication ID retain the start of the log, while other messages are consumed at once.
+func TestConsumedMessagesDoNotFillASmallerFollower(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	memnet.Test(t, func(t *testing.T) {
+		c, orders := startWithSmallFollower(t, 3)
+		leader := c.Leader()
+		unread := c.Traffic("unread").Padded(orderBytes)
+		unread.Send(20)
+		sendWithID(t, c)
+		const ordersPerRound = 8
+		for range 2 * smallDiskOrders / ordersPerRound {
+			orders.Send(ordersPerRound)
+			orders.Drain()
+			batontest.AdvanceClock(3 * time.Second)
+		}
+		c.Converged()
+		require.Empty(t, c.Events("n3", adminapi.KindSnapshotStarted, adminapi.KindTruncated))
+
+		batontest.AdvanceClock(5 * time.Second)
+		end := c.Status(leader).Positions.Append
+		batontest.AdvanceClock(10 * time.Second)
+		require.Equal(t, end, c.Status(leader).Positions.Append, "compaction ends on an idle cluster")
+
+		c.Stop(leader)
+		unread.Send(1)
+		unread.ExactlyOnce()
+		sendWithID(t, c)
+		require.EqualValues(t, 1, c.Queue(c.Leader(), "once").Depth, "the deduplication ID has not expired")
+	})
+}
