@@ -171,8 +171,6 @@ func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 	})
 }
 
-// TestSecondSessionCountsOnce has five replicas, so that a node counted twice
-// would make a quorum of three out of two nodes.
 // The role loop may seal a higher epoch after a link has read the seal and before the link
 // seals its own epoch. That fences the link and is not a log failure.
 func TestConcurrentHigherSealFencesFollower(t *testing.T) {
@@ -193,6 +191,8 @@ func TestConcurrentHigherSealFencesFollower(t *testing.T) {
 	})
 }
 
+// TestSecondSessionCountsOnce has five replicas, so that a node counted twice
+// would make a quorum of three out of two nodes.
 func TestSecondSessionCountsOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		a := newNode(t, "n1")

@@ -52,7 +52,8 @@
 //	5 redeliver     queue, message count, then each sequence and redelivery count
 //	6 delete-queue  queue
 //	7 subscribe     client ID, name, flags (1 byte; 1 = no local, 2 = has owner,
-//	                4 = selector-aware), destination, selector, optional owner
+//	                4 = selector-aware, 8 = has creation position), destination, selector,
+//	                optional owner, optional creation position
 //	8 unsubscribe   client ID, name
 //	9 forget        position
 //	10 skip         position, epoch and checksum of an earlier batch
