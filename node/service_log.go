@@ -50,12 +50,15 @@ func (n *Node) startServiceLog() (stop func()) {
 func (l *leadership) recordService(st repl.LeaderStatus, report stall.Report) {
 	n := l.n
 	blocked := report.Blocked || report.Stalled > 0 || st.Transferring || n.halt.Current() != nil
+	disk := n.store.MeasuredSpace().Within(n.store.Quorum())
 	n.service.Observe(servicelog.Observation{
 		Accepting: l.isServing() && !blocked,
 		Commit:    st.Commit,
 		HasQuorum: st.Quorum.OK,
 		Answered:  quorumAnswerTime(st.Followers, n.policy.Followers(st.Quorum.Replicas)),
 		Missing:   st.Quorum.Missing,
+		DiskFull:  disk.IsFull(),
+		FullNodes: disk.FullNodes(),
 	})
 }
 

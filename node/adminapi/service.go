@@ -29,7 +29,8 @@ type ServicePeriod struct {
 
 	// Cause is empty while the period lasts, and if the recording process has ended during the period.
 	Cause EndCause `json:"cause,omitempty"`
-	// Missing lists the members that the leader lacked. Only the leader sets it, with EndNoQuorum.
+	// Missing lists the members that the leader lacked with EndNoQuorum, or those without space with EndDiskFull.
+	// Only the leader sets it.
 	Missing []string `json:"missing,omitempty"`
 	// Restarted is true if the recording process has ended before it saw a later period.
 	Restarted bool `json:"restarted,omitempty"`
@@ -50,9 +51,10 @@ const (
 	EndKill     EndCause = CauseKill
 	EndTransfer EndCause = "transfer"
 	EndNoQuorum EndCause = "no-quorum"
-	EndStalled  EndCause = "stalled"  // the leader had a quorum, but made no progress or accepted no clients
-	EndFrozen   EndCause = "frozen"   // the leader's process did not run
-	EndReplaced EndCause = "replaced" // the epoch ended while the leader served clients
+	EndDiskFull EndCause = "disk-full" // the leader or its quorum had no space for sends
+	EndStalled  EndCause = "stalled"   // the leader had a quorum, but made no progress or accepted no clients
+	EndFrozen   EndCause = "frozen"    // the leader's process did not run
+	EndReplaced EndCause = "replaced"  // the epoch ended while the leader served clients
 )
 
 // A follower observes these causes.

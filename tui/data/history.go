@@ -126,7 +126,7 @@ func NewSample(previous, s *Snapshot) Sample {
 		From:      s.At.UnixMilli(),
 		To:        s.At.UnixMilli(),
 		AfterGap:  previous == nil,
-		Outage:    s.hasOutage(),
+		Outage:    s.hasOutage() || s.hasDiskOutage(),
 		Epoch:     s.Epoch,
 		Winner:    s.Leader,
 		ZooKeeper: s.zooKeeperActivity(),

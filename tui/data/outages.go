@@ -30,7 +30,8 @@ func (l *outageList) update(s *Snapshot, ended []failover.Outage, next *failover
 		l.gapEnd = s.At
 	}
 	recentlyServed := next != nil && next.Accuracy != failover.Exact && s.At.Sub(next.Start) < recentService
-	if !afterGap && s.hasOutage() && !s.Condition.Serves() && !recentlyServed {
+	unavailable := s.hasOutage() && !s.Condition.Serves()
+	if !afterGap && (unavailable || s.hasDiskOutage()) && !recentlyServed {
 		l.firstSeen = cmp.Or(l.firstSeen, s.At)
 		l.lastSeen = s.At
 	} else if !l.awaitsRecord(s, next) {
@@ -50,6 +51,16 @@ func (l *outageList) update(s *Snapshot, ended []failover.Outage, next *failover
 		l.shared = list
 	}
 	return l.shared
+}
+
+// hasDiskOutage reports whether full disks block all sends, and the leader has ended its service period. The condition
+// does not show this outage, because consumers are still served.
+func (s *Snapshot) hasDiskOutage() bool {
+	leader := s.LeaderNode()
+	if leader == nil || !leader.isResponding() {
+		return false
+	}
+	return leader.Status.DiskShortage.HeadroomBytes > 0 && leader.Status.History.Service.Cause != ""
 }
 
 // awaitsRecord reports whether service has just returned, but no node has recorded that yet. The outage must not

@@ -112,3 +112,15 @@ func TestEventsAreOnTheClockOfTheConsole(t *testing.T) {
 	})
 	require.ErrorIs(t, err, context.Canceled)
 }
+
+func TestFullDisksAreAnOngoingOutage(t *testing.T) {
+	s := &Snapshot{At: time.Unix(30, 0), Health: HealthDegraded, Condition: health.Degraded, Leader: "n1"}
+	s.Nodes = []Node{{ID: "n1", Fresh: Fresh, SeenAt: s.At}}
+	leader := &s.Nodes[0].Status
+	next := &failover.Outage{Start: time.Unix(20, 0), Accuracy: failover.Exact, Ongoing: true}
+	var l outageList
+	leader.DiskShortage.HeadroomBytes = 1 << 20
+	require.Empty(t, l.update(s, nil, next, false), "the leader has not ended its period")
+	leader.History.Service.Cause = adminapi.EndDiskFull
+	require.Equal(t, []failover.Outage{*next}, l.update(s, nil, next, false))
+}

@@ -12,7 +12,8 @@ import (
 )
 
 // Outage is a time in which no leader with a quorum could serve clients, with or without traffic. Every
-// change of the leader is an outage. An interruption under the same leader counts from 1.5 s.
+// change of the leader is an outage. An interruption under the same leader counts from 1.5 s. Full disks that
+// block every send are an outage, but a reached store limit or queue limit is not.
 type Outage struct {
 	Start    time.Time // on the observer's clock
 	Duration time.Duration
@@ -283,11 +284,16 @@ func (p period) describeNodes() string {
 func (p period) describeEnd() (cause, details string) {
 	last := p.lastWitness()
 	leader, _ := p.recordOf(last.Leader)
-	phrase := causePhrases[cmp.Or(leader.Cause, last.Cause)]
+	end := cmp.Or(leader.Cause, last.Cause)
+	phrase := causePhrases[end]
 	anySurvived := slices.ContainsFunc(p, func(w witness) bool { return !w.Restarted })
 	leaderCrashed := leader.Restarted && leader.Cause == ""
 	allRestarted := !anySurvived && len(p) > 1
 	switch {
+	case end == adminapi.EndDiskFull && len(leader.Missing) > 0:
+		return "disk full on " + strings.Join(leader.Missing, ", "), ""
+	case end == adminapi.EndDiskFull: // only the leader's record names the disks
+		return "disk full", ""
 	case allRestarted && leader.Cause == "":
 		return p.describeNodes() + " went down", "crash or power failure"
 	case leaderCrashed && (last.Cause == "" || last.Cause == adminapi.EndDisconnected):

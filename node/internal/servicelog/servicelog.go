@@ -63,6 +63,8 @@ type Observation struct {
 	HasQuorum bool
 	Answered  time.Time // a quorum has answered heartbeats at or after this time
 	Missing   []string  // members that are not in sync
+	DiskFull  bool      // the leader or its quorum has no space for sends, which overrides Accepting
+	FullNodes []string  // voters that lack space, if DiskFull is true
 }
 
 // New returns an empty Log. [Log.Run] adds the periods of earlier processes.
@@ -152,7 +154,7 @@ func (l *Log) Observe(o Observation) {
 	now := time.Now()
 	committed := o.Commit > state.observed.Commit
 	answered := o.HasQuorum && o.Answered.After(state.observed.Answered)
-	serves := o.Accepting && (committed || answered)
+	serves := o.Accepting && !o.DiskFull && (committed || answered)
 	state.frozen = l.wasFrozen(now)
 	state.observed = o
 	state.observedAt = now
@@ -185,6 +187,9 @@ func (l *Log) interrupt(now time.Time) {
 	state.interrupted = true
 	p := l.newest()
 	switch {
+	case p.Cause == adminapi.EndDiskFull, p.Cause == "" && state.observed.DiskFull:
+		p.Cause = adminapi.EndDiskFull
+		p.Missing = state.observed.FullNodes
 	case p.Cause != "": // the leader has announced the cause
 	case l.isCurrent(p.End, now):
 		p.Cause = adminapi.EndReplaced

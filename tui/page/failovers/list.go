@@ -90,6 +90,8 @@ func describeOutage(s *data.Snapshot, o failover.Outage) string {
 	}
 	end := formatTime(o.End(), s.At)
 	switch {
+	case o.Ongoing && s.Condition.Serves():
+		text += ". Sends are blocked."
 	case o.Ongoing:
 		text += ". No leader serves clients."
 	case o.HasElection():
