@@ -28,7 +28,7 @@ func (l *leadership) transferIfHalted() {
 		if !ok {
 			continue
 		}
-		err := l.n.transfer(l.ctx, to)
+		err := l.n.transfer(l.ctx, to, adminapi.EndHalted)
 		if err != nil && l.ctx.Err() == nil {
 			l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/node/admin"
@@ -34,16 +35,11 @@ const bestFollower = ""
 // address. If the follower does not catch up before ctx ends, this node remains the leader. The
 // election counts as requested by an operator.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	return n.transferLeadership(ctx, to, true)
+	return n.transfer(ctx, to, adminapi.EndTransfer)
 }
 
-// transfer is like [Node.Transfer] for a transfer that the node itself has decided.
-func (n *Node) transfer(ctx context.Context, to string) error {
-	return n.transferLeadership(ctx, to, false)
-}
-
-// transferLeadership implements [Node.Transfer]. requested is true if an operator asked for the transfer.
-func (n *Node) transferLeadership(ctx context.Context, to string, requested bool) error {
+// transfer implements [Node.Transfer]. Any cause other than EndTransfer is a fault that makes the node itself start the transfer.
+func (n *Node) transfer(ctx context.Context, to string, cause adminapi.EndCause) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil {
 		return admin.NotLeader(leader)
@@ -65,8 +61,15 @@ func (n *Node) transferLeadership(ctx context.Context, to string, requested bool
 		return fmt.Errorf("cannot transfer leadership: %w", err)
 	}
 	text := "transferring leadership to " + chosen
-	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), text, "to", chosen).Info("transferring leadership")
-	l.announceEnd(adminapi.EndTransfer)
+	fields := []string{"to", chosen}
+	requested := cause == adminapi.EndTransfer
+	if !requested {
+		reason := strings.ReplaceAll(string(cause), "-", " ")
+		text += " (" + reason + ")"
+		fields = append(fields, "reason", reason)
+	}
+	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), text, fields...).Info("transferring leadership")
+	l.announceEnd(cause)
 	if err := l.writeTransfer(ctx, chosen); err != nil {
 		l.announceEnd("")
 		l.leader.Resume()

@@ -143,6 +143,7 @@ func (l *leadership) drainToFollowers() {
 	if _, err := l.leader.Transfer(ctx, bestFollower); err != nil {
 		return
 	}
+	l.announceEnd(adminapi.EndCorruptLog)
 	end := l.n.store.Log().Positions().Append
 	behind := func(f repl.FollowerStatus) bool { return f.Flushed < end && slices.Contains(inSync, f.Node) }
 	for slices.ContainsFunc(l.leader.Status().Followers, behind) {

@@ -46,15 +46,18 @@ type EndCause string
 
 // The leader reports these causes.
 const (
-	EndStop     EndCause = CauseStop
-	EndRestart  EndCause = CauseRestart
-	EndKill     EndCause = CauseKill
-	EndTransfer EndCause = "transfer"
-	EndNoQuorum EndCause = "no-quorum"
-	EndDiskFull EndCause = "disk-full" // the leader or its quorum had no space for sends
-	EndStalled  EndCause = "stalled"   // the leader had a quorum, but made no progress or accepted no clients
-	EndFrozen   EndCause = "frozen"    // the leader's process did not run
-	EndReplaced EndCause = "replaced"  // the epoch ended while the leader served clients
+	EndStop       EndCause = CauseStop
+	EndRestart    EndCause = CauseRestart
+	EndKill       EndCause = CauseKill
+	EndTransfer   EndCause = "transfer" // an operator requested a transfer
+	EndDataLost   EndCause = "data-lost"
+	EndCorruptLog EndCause = "corrupt-log"
+	EndHalted     EndCause = "halted"
+	EndNoQuorum   EndCause = "no-quorum"
+	EndDiskFull   EndCause = "disk-full" // the leader or its quorum had no space for sends
+	EndStalled    EndCause = "stalled"   // the leader had a quorum, but made no progress or accepted no clients
+	EndFrozen     EndCause = "frozen"    // the leader's process did not run
+	EndReplaced   EndCause = "replaced"  // the epoch ended while the leader served clients
 )
 
 // A follower observes these causes.

@@ -154,7 +154,7 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	action := run.Action
 	shutdown := action == "stop" || action == "restart"
 	if action == "transfer" || (run.Planned && !shutdown) {
-		return "This was a planned transfer. The leader started the election after its successor had caught up."
+		return "The leader started the election after its successor had caught up."
 	}
 
 	text := explainFault(action)

@@ -253,6 +253,10 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	case adminapi.KindTransfer:
 		t.cachedRuns = nil
 		cause := strings.TrimSpace("transfer to " + e.Fields["to"])
+		reason := e.Fields["reason"]
+		if reason != "" {
+			cause = reason + ": " + cause
+		}
 		r := t.observeIntent(e, e.Epoch, ActionTransfer, cause)
 		if r != nil {
 			r.Planned = true

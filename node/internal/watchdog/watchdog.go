@@ -51,7 +51,7 @@ type Config struct {
 	Group           Group
 	ClusterSize     func() int
 	Leader          func() Leader // returns nil unless this node leads and has not resigned
-	Transfer        func(ctx context.Context, to string) error
+	Transfer        func(ctx context.Context, to string, cause adminapi.EndCause) error
 	OnChange        func() // called when DiskProblem, DiskBusy or FilesProblem changes
 	Logger          *slog.Logger
 }
@@ -341,7 +341,12 @@ func (w *Watchdog) transferTo(ctx context.Context, to string) {
 	defer w.transferring.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*w.cfg.ElectionTimeout)
 	defer cancel()
-	if err := w.cfg.Transfer(ctx, to); err != nil {
+	cause := adminapi.EndDiskFull
+	if w.diskProblem().fault == adminapi.DiskDataLost {
+		cause = adminapi.EndDataLost
+	}
+	err := w.cfg.Transfer(ctx, to, cause)
+	if err != nil {
 		w.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", w.diskProblem().reason, "error", err)
 	}
 }
