@@ -2,6 +2,7 @@ package health_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -115,5 +116,22 @@ func TestFollowerIsNotBlamedForTheLeadersDisk(t *testing.T) {
 		c.loseSync(1, adminapi.Follower{})
 		isLag := func(p health.Problem) bool { return p.Kind == health.FollowerLagging }
 		require.Equal(t, fault == "", slices.ContainsFunc(c.run(10, nil), isLag), "fault %q", fault)
+	}
+}
+
+func TestRemedyDrainsOnlyQueuesThatUseSpace(t *testing.T) {
+	for _, queued := range []int64{0, 80 << 10, 50 << 20} {
+		c := newCluster()
+		c.n1.Usage.Store.Used = queued
+		c.n1.DiskShortage.HeadroomBytes = 1 << 20
+		c.n2.DiskFault = adminapi.DiskFull
+		c.n3.Process = adminapi.Process{DiskSize: 1 << 30, DiskFree: new(uint64(0))}
+		problems := c.run(0, nil)
+		require.Len(t, problems, 3)
+		for _, p := range problems {
+			require.Contains(t, p.Cause, "disk full")
+			require.Contains(t, p.Remedy, "other files")
+			require.Equal(t, queued == 50<<20, strings.Contains(p.Remedy, "drain"), p.Remedy)
+		}
 	}
 }

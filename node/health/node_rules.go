@@ -24,6 +24,8 @@ const (
 	ampleSpace = 5 << 30
 	// With a small store limit, ampleLimits times that limit replaces ampleSpace.
 	ampleLimits = 25
+	// negligibleBytes is the size below which free space and queued messages count as none.
+	negligibleBytes = 1 << 20
 	// maxApplyLag is the time after which an unapplied committed record degrades the cluster. It exceeds
 	// the time that the largest transaction needs.
 	maxApplyLag = 5 * time.Second
@@ -214,13 +216,38 @@ func (f *finder) disksDelayReceipts() bool {
 	return commitsWithout(noDisk) && !commitsWithout(f.hasSlowDisk)
 }
 
+// largestQueuesCommand lists the queues that use the most space.
+const largestQueuesCommand = "queue list --sort bytes --top 10"
+
 // diskSpaceProblem returns the fields that all problems of disk space start with. The nodes lack space.
-func diskSpaceProblem(nodes ...string) Problem {
+func (f *finder) diskSpaceProblem(nodes ...string) Problem {
+	enlarge := "Enlarge " + adminapi.Volumes(nodes)
+	if f.queuesAreNearlyEmpty() {
+		return Problem{
+			Kind:    DiskFilling,
+			Command: command("help troubleshooting/a-disk-is-full"),
+			Remedy:  enlarge + ", or delete other files that do not belong to Baton. The queues use almost no space.",
+		}
+	}
 	return Problem{
 		Kind:    DiskFilling,
-		Command: command("queue list --sort bytes --top 10"),
-		Remedy:  "Enlarge " + adminapi.Volumes(nodes) + ", or drain the largest queues.",
+		Command: command(largestQueuesCommand),
+		Remedy:  enlarge + ", delete other files that do not belong to Baton, or drain the largest queues.",
 	}
+}
+
+// queuesAreNearlyEmpty reports whether the queues are too small for their consumption to free disk space.
+// It prefers the leader's status, because a follower with a full disk misses acknowledgements.
+func (f *finder) queuesAreNearlyEmpty() bool {
+	if f.leader != nil {
+		return f.leader.Usage.Store.Used < negligibleBytes
+	}
+	for s := range f.members {
+		if s.Usage.Store.Used < negligibleBytes {
+			return true
+		}
+	}
+	return false
 }
 
 // slowDiskProblem returns the fields that all problems of a slow disk start with.
@@ -241,9 +268,9 @@ func fullNodes(n adminapi.NodeReport) []string {
 }
 
 // diskFullProblem returns the fields that both problems of a full disk share.
-func diskFullProblem(n adminapi.NodeReport) Problem {
+func (f *finder) diskFullProblem(n adminapi.NodeReport) Problem {
 	nodes := fullNodes(n)
-	p := diskSpaceProblem(nodes...)
+	p := f.diskSpaceProblem(nodes...)
 	p.Kind = DiskFull
 	p.Severity = Critical
 	p.Degrades = true
@@ -258,13 +285,13 @@ func diskFullProblem(n adminapi.NodeReport) Problem {
 
 // addDiskFull reports a node whose log cannot grow.
 func (f *finder) addDiskFull(n adminapi.NodeReport) {
-	p := diskFullProblem(n)
+	p := f.diskFullProblem(n)
 	p.explains = diskEffects
 	isFollower := n.Status != nil && n.Status.Role == adminapi.RoleFollower
 	leaderIsFull := f.leader != nil && f.leader.DiskShortage.HeadroomBytes > 0
 	if isFollower && !leaderIsFull {
-		p.Remedy = "Enlarge the volume of " + n.Node + ", or drain the largest queues. " +
-			"The node recovers when the queued messages fit on its disk and the other nodes have a quorum."
+		p.Remedy = f.diskSpaceProblem(n.Node).Remedy +
+			" The node recovers when the queued messages fit on its disk and the other nodes have a quorum."
 	}
 	f.addNode(p, n.Node, "disk full", "; the node cannot store messages")
 }
@@ -275,7 +302,7 @@ func (f *finder) addDiskShortage(n adminapi.NodeReport) {
 	if n.Status == f.leader {
 		detail += "; producers are blocked, and workers wait"
 	}
-	p := diskFullProblem(n)
+	p := f.diskFullProblem(n)
 	state := "disk full"
 	nodes := fullNodes(n)
 	if !slices.Contains(nodes, n.Node) {
@@ -327,7 +354,11 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	diskIsFilling := (disk.Percent() >= fillingPercent && !hasAmpleSpace) || s.DiskShortage.HeadroomBytes > 0
 	if diskIsFilling {
 		detail := fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(free))
-		f.addNode(diskSpaceProblem(s.Node), s.Node, "disk nearly full", detail)
+		state := "disk nearly full"
+		if s.DiskShortage.HeadroomBytes > 0 || free < negligibleBytes {
+			state = "disk full"
+		}
+		f.addNode(f.diskSpaceProblem(s.Node), s.Node, state, detail)
 	}
 	if !hasLimit || s != f.leader {
 		return
@@ -366,7 +397,7 @@ func storeLimitReached(u adminapi.Usage) string {
 // addStoreLimit reports a leader whose store is near its limit or has reached it.
 func (f *finder) addStoreLimit(s *adminapi.Status) {
 	store := s.Usage.Store
-	p := diskSpaceProblem()
+	p := Problem{Kind: DiskFilling, Command: command(largestQueuesCommand)}
 	p.Remedy = "Drain the largest queues, or " + storeLimitAdvice(s.Usage)
 	state := "store nearly full"
 	detail := fmt.Sprintf(": %d%% of the %s limit used", store.Percent(), formatBytes(uint64(store.Limit)))

@@ -244,11 +244,11 @@ func TestIncidents(t *testing.T) {
 		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote and does not replicate; " +
 			"one more failure loses quorum | baton node logs --tail 50 n2"},
 		"full disk": {once(func(c *cluster) { c.n3.DiskFault = adminapi.DiskFull }),
-			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
+			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton help troubleshooting/a-disk-is-full"},
 		"filling disk": {once(func(c *cluster) {
 			c.n3.Process = adminapi.Process{DiskSize: 10 << 30, DiskFree: new(uint64(1 << 30))}
 		}),
-			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
+			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton help troubleshooting/a-disk-is-full"},
 		"short deduplication window": {
 			once(func(c *cluster) {
 				c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{

@@ -434,6 +434,11 @@ func (s clusterStatus) storeNote() string {
 			continue
 		}
 		u := n.Status.Usage
+		shortage := n.Status.DiskShortage
+		if shortage.HeadroomBytes > 0 { // the limit has no effect, and can be as low as one byte
+			return fmt.Sprintf("Store: %s, with no space for more on %s",
+				humanize.IBytes(uint64(u.Store.Used)), escape.Text(adminapi.Volumes(shortage.Nodes)))
+		}
 		note := fmt.Sprintf("Store: %s of %s, limited by %s",
 			humanize.IBytes(uint64(u.Store.Used)), humanize.IBytes(uint64(u.Store.Limit)), escape.Text(u.StoreLimitSource()))
 		if u.Store.Limit < u.ConfiguredStoreLimit {

@@ -37,6 +37,8 @@ func TestStatusShowsTheEffectiveStoreLimit(t *testing.T) {
 	leader.Usage.Store.Limit = 30 << 20
 	leader.Usage.LimitingNodes = []string{"n2", "n3"}
 	require.Equal(t, "Store: 12 MiB of 30 MiB, limited by the volumes of n2 and n3, although store-limit is 80 MiB", s.storeNote())
+	s.Nodes[0].Status.DiskShortage = adminapi.DiskShortage{Nodes: []string{"n2", "n3"}, HeadroomBytes: 1 << 20}
+	require.Equal(t, "Store: 12 MiB, with no space for more on the volumes of n2 and n3", s.storeNote())
 }
 
 // The status reports anonymous access even if only a follower has loaded the anonymous user.
