@@ -145,6 +145,8 @@ type Problem struct {
 
 	Since   time.Time `json:"since,omitzero"`             // start by the caller's clock; zero if unknown
 	Seconds *int64    `json:"duration_seconds,omitempty"` // time since the start; nil if unknown
+	// AtLeast is true if the problem may have started before Since.
+	AtLeast bool `json:"duration_at_least,omitempty"`
 
 	// Cause is a phrase that follows the label, such as "down for 18s; one more failure loses
 	// quorum". It includes the duration if that is known.
@@ -366,10 +368,14 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	if age >= 0 {
 		p.Since = f.Now.Add(-age)
 		p.Seconds = new(int64(age / time.Second))
+		duration := textfmt.CoarseDuration(age)
+		if p.AtLeast {
+			duration = "at least " + duration
+		}
 		if state != "" {
-			state += " for " + textfmt.CoarseDuration(age)
+			state += " for " + duration
 		} else {
-			detail += " (reported for " + textfmt.CoarseDuration(age) + ")"
+			detail += " (reported for " + duration + ")"
 		}
 	}
 	p.Severity = cmp.Or(p.Severity, Warning)

@@ -69,6 +69,9 @@ func newCluster() *cluster {
 func (c *cluster) loseSync(i int, f adminapi.Follower) {
 	q := &c.n1.Quorum
 	f.Node = c.n1.Followers[i].Node
+	if !f.Connected && f.LagBytes == nil {
+		f.LagBytes = new(uint64(0)) // the follower was connected before
+	}
 	c.n1.Followers[i] = f
 	q.Missing = append(q.Missing, f.Node)
 	q.InSync--
@@ -217,7 +220,8 @@ func TestIncidents(t *testing.T) {
 			c.n3.Link = nil
 		}),
 			"CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 nodes reachable, 2 required | baton member list\n" +
-				"WARN redundancy-lost n1 | down for 40s | baton member list\nWARN redundancy-lost n2 | down for 40s | baton member list"},
+				"WARN redundancy-lost n1 | down for at least 40s | baton member list\n" +
+				"WARN redundancy-lost n2 | down for at least 40s | baton member list"},
 		"unreachable follower": {once(func(c *cluster) {
 			c.n1.BrokenPaths = []adminapi.BrokenPath{{
 				From:    "n1",
@@ -678,4 +682,15 @@ func TestZooKeeperOutageKeepsItsAgeWhenANodeRestarts(t *testing.T) {
 		}
 	})
 	require.Contains(t, describe(list), "unreachable for 40s")
+}
+
+func TestDownTimeBeforeTheElectionIsUnknown(t *testing.T) {
+	c := newCluster()
+	c.n3 = nil
+	c.loseSync(1, adminapi.Follower{})
+	c.n1.Followers[1].LagBytes = nil // n3 has never connected to this leader
+	require.Contains(t, describe(c.run(5, nil)), "down for at least 5s")
+
+	c.input.LastSeen = map[string]time.Time{"n3": c.now.Add(-35 * time.Second)}
+	require.Contains(t, describe(health.Find(c.input).Problems), "down for 35s")
 }

@@ -155,6 +155,7 @@ func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link admi
 		Name:     id,
 		Degrades: true,
 		Command:  logsCommand(id),
+		AtLeast:  !link.Connected && link.LagBytes == nil, // a leader can date only the failure of a member that has connected to it
 	}
 	age := f.age(RedundancyLost, id)
 	knownConnected := n != nil && f.isConnected(*n)
@@ -213,11 +214,14 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 		age = max(age, f.age(NoLeader, wholeCluster))
 	}
 	// A new leader does not know how long the node was down before the election, but the caller may.
-	if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
+	seen := f.LastSeen[id]
+	p.AtLeast = p.AtLeast && seen.IsZero()
+	if !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
 		age = max(age, f.Now.Sub(seen))
 	}
 	if stoppedFor := f.observedAge(RedundancyLost, id); stoppedFor != unknownAge {
 		age = stoppedFor
+		p.AtLeast = false
 	}
 
 	p.Remedy = "Start or reconnect " + id + "."
