@@ -462,6 +462,10 @@ func (s *Snapshot) ZooKeeperUnobserved() bool {
 	if s.Launched || s.ZooKeeperUp() {
 		return false
 	}
+	reportsLoss := func(n Node) bool { return n.Fresh == Fresh && n.hasLostZooKeeper() }
+	if !s.ConnectsToZooKeeper() && !slices.ContainsFunc(s.Nodes, reportsLoss) {
+		return true
+	}
 	return s.Condition == health.Undetermined || s.anyNodeHasSession()
 }
 

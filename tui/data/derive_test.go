@@ -153,3 +153,19 @@ func TestWarning(t *testing.T) {
 	ensemble.Processes[len(ensemble.Processes)-1].State = data.ProcessExited
 	require.Contains(t, kill.Warning(ensemble, "zookeeper1")[0], "failover is impossible", "the last one is no quorum")
 }
+
+func TestSilentNodesDoNotShowThatZooKeeperIsUnreachable(t *testing.T) {
+	for _, freshness := range []data.Freshness{data.Fresh, data.Stale, data.Unknown} {
+		s := tuitest.Healthy()
+		s.Launched = false
+		s.Processes = nil
+		s.Tree.Relayed = true
+		s.Tree.Error = "no node responds"
+		for i := range s.Nodes {
+			s.Nodes[i].Fresh = freshness
+		}
+		s.Derive()
+		require.True(t, s.ZooKeeperUnobserved())
+		require.NotContains(t, s.DegradedReason, "ZooKeeper")
+	}
+}

@@ -210,6 +210,9 @@ func (s *Snapshot) checkZooKeeper() Check {
 	if s.ZooKeeperUp() {
 		return Check{"zookeeper", CheckDone, "connected to " + cmp.Or(s.Tree.Server, "ZooKeeper")}
 	}
+	if s.ZooKeeperUnobserved() && !s.ConnectsToZooKeeper() {
+		return Check{"zookeeper", CheckWaiting, "unknown, because this console reads the election state from the nodes"}
+	}
 	return Check{"zookeeper", CheckWaiting, cmp.Or(s.Tree.Error, "ZooKeeper is unreachable, so no leader can be elected")}
 }
 

@@ -178,6 +178,8 @@ func (s *Snapshot) zooKeeperActivity() Activity {
 	switch {
 	case s.Health == HealthStarting || s.Health == HealthUnknown || stillConnecting:
 		return Unobserved
+	case s.ZooKeeperUnobserved() && !s.ConnectsToZooKeeper():
+		return Unobserved
 	case s.ZooKeeperUnobserved():
 		return Silent
 	case !s.ZooKeeperUp():

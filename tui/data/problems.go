@@ -76,7 +76,10 @@ func (s *Snapshot) onsets() (list []adminapi.Symptom) {
 }
 
 // hasZooKeeperError reports whether the console has tried to reach ZooKeeper and failed.
-func (s *Snapshot) hasZooKeeperError() bool { return !s.Tree.Derived && s.Tree.Error != "" }
+func (s *Snapshot) hasZooKeeperError() bool { return s.ConnectsToZooKeeper() && s.Tree.Error != "" }
+
+// ConnectsToZooKeeper reports whether the console has its own ZooKeeper client. Otherwise it knows only what the nodes report.
+func (s *Snapshot) ConnectsToZooKeeper() bool { return !s.Tree.Derived && !s.Tree.Relayed }
 
 // visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
 // first request to each node has finished.

@@ -226,6 +226,7 @@ type Tree struct {
 	Error      string    // error of the last read; "" on success
 	Foreign    bool      // the members are ActiveMQ brokers, not Baton nodes
 	Derived    bool      // the tree was built from node statuses instead of read from ZooKeeper
+	Relayed    bool      // the nodes serve the tree, so Error does not show that ZooKeeper is unreachable
 	Path       string
 	Server     string
 	SessionMS  int // negotiated session timeout in milliseconds

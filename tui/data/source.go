@@ -34,7 +34,8 @@ const (
 	ActionHeal         = "heal"
 )
 
-// TreeReader reads the cluster's ZooKeeper tree. It must return when ctx is done.
+// TreeReader reads the cluster's ZooKeeper tree. It must return when ctx is done. It sets Tree.Relayed even
+// after an error.
 type TreeReader func(ctx context.Context) (Tree, error)
 
 // Local is a cluster that this program launched. Do and Status may block until their context is
@@ -350,6 +351,7 @@ func (s *Source) readTree(ctx context.Context) {
 	}
 	if err != nil {
 		s.mu.Lock()
+		s.mu.tree.Relayed = tree.Relayed
 		s.mu.tree.Error = component.Clean(textfmt.PlainError(err).Error())
 		s.mu.Unlock()
 		return

@@ -106,6 +106,7 @@ func (c *caption) addObstacle() {
 		c.add(style.Bad, leader.ID+" cannot confirm sends.") // the worst problem gives the figures
 	case leader.State == data.StateStalled, leader.State == data.StateHalted:
 		c.add(style.Bad, leader.ID+": "+leader.Status.Reason)
+	case s.ZooKeeperUnobserved() && !s.ConnectsToZooKeeper(): // the console has not tried to reach ZooKeeper
 	case s.ZooKeeperUnobserved():
 		c.add(style.Warn, "This console cannot reach ZooKeeper, but the nodes can.")
 	case !s.ZooKeeperUp():

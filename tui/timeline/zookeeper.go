@@ -110,6 +110,8 @@ func (d *drawing) drawSessions(rows []*row) {
 	sessions := fmt.Sprintf("%d of %d sessions", len(s.Nodes)-len(missing), len(s.Nodes))
 	switch {
 	case s.Health == data.HealthStarting || s.Health == data.HealthUnknown:
+	case s.ZooKeeperUnobserved() && !s.ConnectsToZooKeeper():
+		rows[0].figure = t.Paint(style.Dim, "unknown")
 	case s.ZooKeeperUnobserved():
 		rows[0].figure = t.Paint(style.Warn, "no answer")
 	case !s.ZooKeeperUp():

@@ -129,13 +129,15 @@ func servedTree(target cli.Target, addresses []string) data.TreeReader {
 		slices.Sort(all)
 		state, err := cli.ReadElection(ctx, target, slices.Compact(all), "")
 		if err != nil {
-			return data.Tree{}, err
+			return data.Tree{Relayed: true}, err
 		}
 		memberAddresses = memberAddresses[:0]
 		for _, m := range state.Members {
 			memberAddresses = append(memberAddresses, m.Data.Admin)
 		}
-		return treeOf(state.Snapshot(), state.ZooKeeper.Path, state.ZooKeeper.Server, state.ZooKeeper.TimeoutMS), nil
+		tree := treeOf(state.Snapshot(), state.ZooKeeper.Path, state.ZooKeeper.Server, state.ZooKeeper.TimeoutMS)
+		tree.Relayed = true
+		return tree, nil
 	}
 }
 

@@ -253,6 +253,10 @@ func (v view) linkText(n *data.Node) string {
 		return "joining " + cmp.Or(v.s.Leader, "the leader")
 	case data.StateDown, data.StatePaused:
 		return "unavailable; it will catch up when it returns"
+	case data.StateUnknown, data.StateRejected:
+		if n.Follower == nil {
+			return "link unknown"
+		}
 	}
 	return "not connected to a leader"
 }
