@@ -60,7 +60,7 @@ type Activity struct {
 	OptimizedAck bool `json:"optimized_ack,omitempty"`
 
 	Unconfirmed    uint64 `json:"unconfirmed"`      // sends for which the client requested no confirmation
-	WithoutDedupID uint64 `json:"without_dedup_id"` // sends without a deduplication ID
+	WithoutDedupID uint64 `json:"without_dedup_id"` // sends without a deduplication ID, except in a STOMP transaction with an ACK
 	// Duplicates counts the sends that a queue dropped as duplicates. It is a lower bound for the
 	// client's resends, because the broker recognizes a resend only if it stored the first attempt.
 	Duplicates uint64 `json:"duplicates"`

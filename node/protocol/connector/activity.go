@@ -74,24 +74,29 @@ func (c *Conn) RecordSend(to []destination.Destination, confirmed, hasDedupID bo
 	if !confirmed {
 		c.RecordUnconfirmed(1)
 	}
-	isFirstWithoutID := false
 	if !hasDedupID {
-		isFirstWithoutID = a.withoutDedupID.Add(1) == 1
+		c.RecordWithoutDedupID(1)
 	}
 	hasNewDestination := a.sendsTo.addAll(to)
-	if hasNewDestination || isFirstWithoutID {
+	if hasNewDestination {
 		a.changes.Add(1)
 	}
 }
 
 // RecordUnconfirmed counts n sent messages for which the client requested no confirmation.
-func (c *Conn) RecordUnconfirmed(n uint64) {
+func (c *Conn) RecordUnconfirmed(n uint64) { c.activity.count(&c.activity.unconfirmed, n) }
+
+// RecordWithoutDedupID counts n sent messages that a resend would store twice.
+func (c *Conn) RecordWithoutDedupID(n uint64) { c.activity.count(&c.activity.withoutDedupID, n) }
+
+// count adds n to a counter of a. Only the first increase counts as a change.
+func (a *activity) count(counter *atomic.Uint64, n uint64) {
 	if n == 0 {
 		return
 	}
-	total := c.activity.unconfirmed.Add(n)
-	if total == n { // only the first unconfirmed messages count as a change
-		c.activity.changes.Add(1)
+	total := counter.Add(n)
+	if total == n {
+		a.changes.Add(1)
 	}
 }
 

@@ -34,12 +34,12 @@ type conn struct {
 	lastSub    uint64
 	token      string        // random; distinguishes this connection's ack IDs from those of all others
 	deliveries deliveryTable // empty in STOMP 1.2
-	// transactedSends is the number of transactional sends since the last COMMIT or ABORT.
-	transactedSends uint64
-	aliases         tempAliases               // the client's names for its temporary destinations
-	headers         []headerField             // buffer reused for each SEND
-	to              []destination.Destination // buffer reused for each SEND and SUBSCRIBE
-	plan            deliverytime.Plan         // schedule of the latest SEND
+	// transactions holds the activity of each open transaction, by name. It is nil until the first BEGIN.
+	transactions map[string]*transactionActivity
+	aliases      tempAliases               // the client's names for its temporary destinations
+	headers      []headerField             // buffer reused for each SEND
+	to           []destination.Destination // buffer reused for each SEND and SUBSCRIBE
+	plan         deliverytime.Plan         // schedule of the latest SEND
 }
 
 // NewHandler implements [connector.Protocol].

@@ -137,6 +137,29 @@ func TestConnectionsReportRisks(t *testing.T) {
 	}
 }
 
+func TestTransactedWorkerNeedsNoDedupID(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startServer(t, brokertest.NewLog())
+		c := dial(t, address, "1.2", "heart-beat:9000,9000")
+		c.frame("SEND", "destination:/queue/in", "baton-dedup-id:1", "receipt:job")
+		c.wantReceipt("job")
+		c.frame("SUBSCRIBE", "id:1", "destination:/queue/in", "ack:client-individual")
+		job := c.want("MESSAGE")
+		for _, name := range []string{"worker", "producer"} {
+			c.frame("BEGIN", "transaction:"+name)
+			c.frame("SEND", "destination:/queue/out", "transaction:"+name)
+		}
+		c.frame("ACK", "id:"+job.Get("ack"), "transaction:worker")
+		c.frame("COMMIT", "transaction:worker", "receipt:worker")
+		c.wantReceipt("worker")
+		require.Empty(t, s.Connections("")[0].RiskCodes())
+
+		c.frame("COMMIT", "transaction:producer", "receipt:producer")
+		c.wantReceipt("producer")
+		require.Equal(t, []string{"no-dedup-id"}, s.Connections("")[0].RiskCodes())
+	})
+}
+
 func TestConnectionChanges(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, address := startServer(t, brokertest.NewLog())

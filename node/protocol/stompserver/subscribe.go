@@ -274,6 +274,10 @@ func (c *conn) settleDelivery(f *stomp.Frame, sub *broker.Subscription, ref brok
 	if f.Command == stomp.CmdNack {
 		return c.nack(sub, ref, tx, receipt)
 	}
+	activity := c.transactions[tx]
+	if activity != nil {
+		activity.hasAck = true
+	}
 	return c.Session.Ack(sub, ref, tx, receipt)
 }
 
