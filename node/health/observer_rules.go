@@ -292,7 +292,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 func (f *finder) assessAccessFailure(p *Problem, rejected bool) string {
 	var evidence string
 	leader := f.leaderID() // without the leader's status, the ID comes from f.witness
-	affectsLeader := f.leader == nil && slices.Contains(p.nodes, leader)
+	affectsLeader := f.witness != nil && slices.Contains(p.nodes, leader)
 	switch {
 	case affectsLeader:
 		p.Degrades = true

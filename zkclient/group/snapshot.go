@@ -50,6 +50,13 @@ func (s Snapshot) Member(eid string) (Member, bool) {
 	return Member{}, false
 }
 
+// IsActiveMQ reports whether the group belongs to ActiveMQ's Replicated LevelDB Store. Such a group has members, but no
+// cluster record and no node IDs.
+func (s Snapshot) IsActiveMQ() bool {
+	hasNodeIDs := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Data.Node != "" })
+	return s.Cluster == nil && len(s.Members) > 0 && !hasNodeIDs
+}
+
 func (s Snapshot) clone() Snapshot {
 	s.Members = slices.Clone(s.Members)
 	s.OtherMembers = slices.Clone(s.OtherMembers)

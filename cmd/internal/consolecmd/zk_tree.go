@@ -84,9 +84,7 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 		tree.Leader = c.Leader
 		tree.Registered = slices.Collect(maps.Keys(c.Members))
 	}
-	// An ActiveMQ tree has members, but no cluster record and no node IDs.
-	hasNodeIDs := slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Node != "" })
-	tree.Foreign = s.Cluster == nil && len(s.Members) > 0 && !hasNodeIDs
+	tree.Foreign = s.IsActiveMQ()
 	for _, m := range s.Members {
 		tree.Members = append(tree.Members, consoleMember(m))
 	}

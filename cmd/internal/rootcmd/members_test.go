@@ -14,6 +14,7 @@ import (
 	"baton/cmd/batontest"
 	"baton/node"
 	"baton/node/listener"
+	"baton/zkclient"
 	"baton/zkclient/devserver"
 )
 
@@ -76,5 +77,27 @@ func TestMemberAddReportsRevokedCertificate(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(output), "\n")
 			require.Regexp(c, `n2.*the certificate was revoked .* issue a new one`, lines[len(lines)-1])
 		}, time.Minute, 10*time.Millisecond, target)
+	}
+}
+
+func TestCommandsRecognizeActiveMQMembers(t *testing.T) {
+	isolate(t)
+	server, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
+	require.NoError(t, err)
+	defer server.Close()
+	zk, err := zkclient.Connect(zkclient.Config{Servers: []string{server.Addr()}})
+	require.NoError(t, err)
+	defer zk.Close()
+	session, err := zk.Session(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, session.CreateAll(t.Context(), "/mq"))
+	const member = `{"id":"mq","container":null,"address":null,"position":-1,"weight":1,"elected":null}`
+	_, err = session.Create(t.Context(), "/mq/0", []byte(member), zkclient.Ephemeral|zkclient.Sequential)
+	require.NoError(t, err)
+
+	for _, command := range []string{"status", "member list", "queue list", "receive q"} {
+		code, output := run(t, command+" --zk-path /mq --zk "+server.Addr())
+		require.NotZero(t, code, command)
+		require.Contains(t, output, "ActiveMQ brokers", command)
 	}
 }
