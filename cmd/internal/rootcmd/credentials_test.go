@@ -111,7 +111,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 		require.Zero(t, code, "%s: %s", line, output)
 		return output
 	}
-	must("cluster init prod --nodes n1=127.0.0.1,n2=127.0.0.1 --zk " + zk.Addr())
+	must("cluster init prod --nodes n1=127.0.0.1,n2=127.0.0.2 --zk " + zk.Addr())
 	require.NoError(t, os.RemoveAll("baton")) // the context would supply the operator's certificate
 	require.NoError(t, os.WriteFile("token", []byte("s3cret"), 0o600))
 

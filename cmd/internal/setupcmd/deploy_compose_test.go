@@ -58,13 +58,30 @@ func TestComposeRefusesCollisions(t *testing.T) {
 	for layout, want := range map[string]string{
 		"--nodes n1=a --zk a:2181,a:2182": "same peer ports",
 		"--nodes zk1=a --zk a":            "choose another node ID",
-		"--nodes n1=a,n2=a --zk a":        "n1 and n2 both use a:61619",
 	} {
 		enterTempDir(t)
 		mustRun(t, InitCommand(), "prod "+layout)
 		_, err := runCommand(DeployCommand(), "compose --cluster prod")
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestNodesCannotShareAnAddress(t *testing.T) {
+	enterTempDir(t)
+	for _, nodes := range []string{"n1=a,n2=b,n3=A.", "n1=10.0.0.1,n3=10.0.0.1", "n1=[::1],n3=0::1", "n1=localhost,n3=127.0.0.2"} {
+		_, err := runCommand(InitCommand(), "prod --zk a --nodes "+nodes)
+		require.ErrorContains(t, err, "n1 and n3 would use the same ports")
+		require.ErrorContains(t, err, "n2=127.0.0.2")
+	}
+
+	mustRun(t, InitCommand(), "prod --zk a --nodes n1=a,n2=b")
+	const path = "prod/n2/baton.yaml"
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	edited := strings.ReplaceAll(string(text), "b:61619", "a:61619")
+	require.NoError(t, os.WriteFile(path, []byte(edited), 0o600))
+	_, err = runCommand(DeployCommand(), "compose --cluster prod")
+	require.ErrorContains(t, err, "n1 and n2 both use a:61619")
 }
 
 func TestComposeFollowsNodeDirectory(t *testing.T) {

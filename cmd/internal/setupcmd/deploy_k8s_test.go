@@ -97,7 +97,7 @@ func TestDeployRejectsMismatchedCluster(t *testing.T) {
 	for _, x := range []struct{ init, deploy, want string }{
 		{threeNodes + " --zk zk", "k8s", "n1 has the address 10.0.0.1"},
 		{onePod + ",n2=baton-2.mq.svc --zk zk", "k8s", "n2 has the address baton-2.mq.svc"},
-		{onePod + ",n2=baton-0.mq.svc --zk zk", "k8s", "--nodes baton-0=baton-0.mq.svc,baton-1=baton-1.mq.svc"},
+		{onePod + ",n2=baton-3.mq.svc --zk zk", "k8s", "--nodes baton-0=baton-0.mq.svc,baton-1=baton-1.mq.svc"},
 		{onePod + ",n2=baton-1.shop.svc --zk zk", "k8s", "baton cert issue prod n2 --address baton-1.mq.svc"},
 		{onePod + " --zk zk", "k8s --namespace shop", "are for the namespace mq"},
 		{" --nodes n1=baton-0.m_q.svc --zk zk", "k8s", "m_q is not a valid namespace"},

@@ -130,7 +130,7 @@ without a port gets the port of the current servers. Running nodes are not chang
 type member struct{ id, address string }
 
 // parseMembers parses the entries of --nodes. It returns a usage error if there is none, or if an entry is
-// malformed or has a repeated or reserved ID.
+// malformed, has a repeated or reserved ID, or shares the address of another node.
 func (p *clusterPlan) parseMembers() (list []member, err error) {
 	for _, entry := range p.nodes {
 		id, address, ok := strings.Cut(entry, "=")
@@ -148,12 +148,25 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		if repeated || reserved {
 			return nil, cli.UsageError("--nodes: the node ID %s is repeated or reserved: choose another ID", id)
 		}
+		other := slices.IndexFunc(list, func(m member) bool { return sharesAddress(m.address, host) })
+		if other >= 0 {
+			return nil, cli.UsageError("--nodes: %s and %s would use the same ports on %s: give each node its own address; "+
+				"on one machine, use --nodes n1=127.0.0.1,n2=127.0.0.2,n3=127.0.0.3", list[other].id, id, host)
+		}
 		list = append(list, member{id: id, address: host})
 	}
 	if len(list) == 0 {
 		return nil, cli.UsageError("--nodes is missing: list the node IDs and addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
 	}
 	return list, nil
+}
+
+// sharesAddress reports whether nodes at two hosts would listen on the same address. It resolves no names.
+// A node at localhost listens on all interfaces, which include every loopback address.
+func sharesAddress(a, b string) bool {
+	a = canonicalHost(a)
+	b = canonicalHost(b)
+	return a == b || (a == "localhost" && isLoopback(b)) || (b == "localhost" && isLoopback(a))
 }
 
 // hostPattern matches a host name. The last label must contain a letter, so that a mistyped IP
