@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -53,12 +54,21 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	}
 
 	if r.isStarting(s) {
-		return startingStatus(s, "joining the election group")
+		return startingStatus(s, cmp.Or(r.describeJoinError(), "joining the election group"))
 	}
 	if problem := r.describeZooKeeperProblem(); problem != "" {
 		s.reason = problem
 	}
 	return s
+}
+
+// describeJoinError returns why ZooKeeper refuses this node, or "".
+func (r *role) describeJoinError() string {
+	err := r.snap.JoinError()
+	if err == nil {
+		return ""
+	}
+	return r.Self.Node + " cannot join the election group: " + err.Error()
 }
 
 // describeSlowZooKeeper returns a suffix for the reason of a node that waits for an election. It is empty

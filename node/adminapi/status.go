@@ -414,6 +414,8 @@ type ZooKeeper struct {
 	TLSFailed bool   `json:"tls_failed,omitempty"`
 	// AuthRequired is true if a server in Error requires another form of authentication, such as SASL.
 	AuthRequired bool `json:"auth_required,omitempty"`
+	// JoinError says why the node cannot join the election group although ZooKeeper responds, such as an ACL.
+	JoinError string `json:"join_error,omitempty"`
 	// Ensemble has one entry for each server. A host name in Servers can stand for several.
 	Ensemble []ZooKeeperServer `json:"ensemble,omitempty"`
 	// Auth is nil if the node has no ZooKeeper password.

@@ -253,7 +253,7 @@ func (f *finder) explainNoLeader() string {
 func (f *finder) reportedNoLeaderReason() string {
 	why := "no reachable node is the leader"
 	for s := range f.members {
-		hasOwnProblem := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s)
+		hasOwnProblem := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s) || s.ZooKeeper.JoinError != ""
 		if s.Reason != "" && !hasOwnProblem {
 			why = s.Reason
 		}

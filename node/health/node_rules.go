@@ -51,6 +51,7 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	f.checkDedupWindow(s)
 	f.checkCorruption(s)
 	f.checkZooKeeperPassword(s)
+	f.checkJoinError(s)
 	f.checkConfiguration(n)
 }
 
@@ -573,6 +574,22 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 		p.reason = s.Node + " " + auth.Problem
 		f.addNode(p, s.Node, "", p.reason)
 	}
+}
+
+// checkJoinError reports a node that ZooKeeper refuses, unless checkZooKeeperPassword does.
+func (f *finder) checkJoinError(s *adminapi.Status) {
+	z := s.ZooKeeper
+	hasWrongPassword := z.Auth != nil && z.Auth.Denied
+	if z.JoinError == "" || hasWrongPassword {
+		return
+	}
+	p := Problem{
+		Degrades: true,
+		Remedy: "Check --zk-password-file, and the ACLs of " + z.Path + " and its parents. " +
+			"If another cluster has created a parent, choose a --zk-path outside that parent.",
+		explains: passwordEffects,
+	}
+	f.addConfigurationError(p, s.Node, s.Node+" cannot join the election group: "+z.JoinError)
 }
 
 // checkConfiguration reports a node whose settings are invalid or differ from those of the leader.

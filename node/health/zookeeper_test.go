@@ -163,3 +163,14 @@ func TestRestartedFollowerNeedsZooKeeper(t *testing.T) {
 		require.NotContains(t, fmt.Sprint(list), "reason in the logs of n3")
 	}
 }
+
+func TestRefusalByZooKeeperExplainsTheMissingLeader(t *testing.T) {
+	s := newCluster().n2
+	s.Role = adminapi.RoleStarting
+	s.Link = nil
+	s.ZooKeeper.JoinError = "create /mq/staging: ZooKeeper denied access"
+	h := health.Find(health.Cluster{Nodes: []adminapi.NodeReport{{Node: s.Node, Status: s}}})
+	require.Contains(t, h.Reason, s.ZooKeeper.JoinError)
+	require.Equal(t, health.NoLeader, h.Problems[0].Kind)
+	require.Contains(t, h.Problems[0].Remedy, "ACLs")
+}

@@ -1,8 +1,11 @@
 package group
 
 import (
+	"errors"
 	"reflect"
 	"slices"
+
+	"baton/zkclient"
 )
 
 // Member describes one member znode.
@@ -48,6 +51,16 @@ func (s Snapshot) Member(eid string) (Member, bool) {
 		}
 	}
 	return Member{}, false
+}
+
+// JoinError returns the error that keeps this process out of the group although ZooKeeper responds, or nil.
+func (s Snapshot) JoinError() error {
+	cannotRead := !s.Connected && errors.Is(s.Err, zkclient.ErrAuth)
+	isUnlisted := s.Connected && s.Self == ""
+	if cannotRead || isUnlisted {
+		return s.Err
+	}
+	return nil
 }
 
 // IsActiveMQ reports whether the group belongs to ActiveMQ's Replicated LevelDB Store. Such a group has members, but no
