@@ -86,12 +86,17 @@ func (e *dedupExpirer) windowBytes() int64 {
 // smallestDiskStart returns the position below which the smallest disk has no space for the log that the IDs retain, or 0.
 // These IDs are moved, because the disk of one follower must not shorten the window.
 func (e *dedupExpirer) smallestDiskStart(ix *index.Index) record.Position {
-	distance, limited := e.cfg.Space().Smallest().DedupDistance(int64(ix.DedupIDs()))
+	distance, limited := e.cfg.Space().Smallest().DedupDistance()
 	if !limited {
 		return 0
 	}
 	applied, _ := ix.Applied()
-	return applied - min(applied, record.Position(distance))
+	start := applied - min(applied, record.Position(distance))
+	oldestLive, hasLive := ix.OldestLive()
+	if hasLive { // a move of a later ID would free nothing, and would leave garbage that causes compaction
+		return min(start, oldestLive)
+	}
+	return start
 }
 
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because

@@ -40,15 +40,11 @@ func (l *leadership) planRecovery(context.Context) error {
 // their disks. It omits the followers that have no space for the queued messages, and returns 0 if none remains.
 func (l *leadership) minRecoveryStart() (start record.Position) {
 	status := l.leader.Status()
-	ix := l.n.store.Index()
-	if ix == nil {
-		return 0
-	}
 	for _, f := range status.Followers {
 		if !f.Full {
 			continue
 		}
-		size, reachable := l.n.store.Space().RecoverySize(f.Capacity, int64(ix.DedupIDs()))
+		size, reachable := l.n.store.Space().RecoverySize(f.Capacity)
 		if reachable {
 			fitsFrom := status.Commit - min(status.Commit, record.Position(size))
 			start = max(start, f.FullEnd+1, fitsFrom)

@@ -10,7 +10,7 @@ import (
 
 // stateFormat is the version of the index format. An index of any other version is rebuilt from the
 // log.
-const stateFormat = 8
+const stateFormat = 9
 
 // The first byte of a database key selects its table. The package comment describes the tables.
 const (
@@ -70,7 +70,7 @@ func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
 	b = appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain)
 	b = appendUvarints(b, s.queues, s.deleted, uint64(s.floor))
-	return appendUvarints(b, s.ids, s.ignored, s.sends.ids, s.sends.bytes)
+	return appendUvarints(b, s.ids, s.idBytes, s.ignored, s.sends.ids, s.sends.bytes)
 }
 
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
@@ -89,6 +89,7 @@ func decodeState(value []byte) (state, error) {
 		deleted: d.nextUvarint(),
 		floor:   record.Sequence(d.nextUvarint()),
 		ids:     d.nextUvarint(),
+		idBytes: d.nextUvarint(),
 		ignored: d.nextUvarint(),
 		sends:   sendCounters{ids: d.nextUvarint(), bytes: d.nextUvarint()},
 	}

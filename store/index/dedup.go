@@ -123,6 +123,7 @@ func (c *changeSet) retainID(entry dedupEntry) (known bool, err error) {
 	c.idPositions[entry.id] = entry.at
 	c.newIDs = append(c.newIDs, entry)
 	c.state.ids++
+	c.state.idBytes += uint64(len(entry.id))
 	return false, nil
 }
 
@@ -176,6 +177,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 		for _, entry := range ids {
 			if entry.at >= c.forgotten && entry.at < below {
 				c.state.ids--
+				c.state.idBytes -= uint64(len(entry.id))
 			}
 		}
 	}
@@ -189,6 +191,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 		}
 		c.expiredIDs = append(c.expiredIDs, entry)
 		c.state.ids--
+		c.state.idBytes -= uint64(len(entry.id))
 		return true
 	})
 	c.forgotten = below
@@ -299,6 +302,16 @@ func (ix *Index) DedupIDs() uint64 {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return ix.mu.ids
+}
+
+// MoveIDOverhead is the usual size in bytes of a [record.MoveID] record without its ID.
+const MoveIDOverhead = record.RecordHeaderSize + 16
+
+// DedupBytes returns about how many bytes of log it takes to move all retained deduplication IDs.
+func (ix *Index) DedupBytes() uint64 {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	return ix.mu.idBytes + ix.mu.ids*MoveIDOverhead
 }
 
 // OldestDedupID returns the position of the oldest retained deduplication ID. ok is false if there

@@ -32,8 +32,8 @@
 //	                                acked, duplicates
 //	'm' "state"                     format, applied position, epoch, running hash, queue
 //	                                IDs assigned, deleted queues, sequence floor,
-//	                                deduplication IDs, ignored acknowledgements, and the
-//	                                send counters: IDs and bytes
+//	                                deduplication IDs and their total length, ignored
+//	                                acknowledgements, and the send counters: IDs and bytes
 //	'm' "epoch"                     epoch and body of the last epoch-start record
 //	'm' "trim"                      the Trim that the index was initialized with
 //	'm' "write"                     empty; marks the first write

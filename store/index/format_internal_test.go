@@ -76,9 +76,9 @@ func TestKeyFormats(t *testing.T) {
 }
 
 func TestValueFormats(t *testing.T) {
-	s := state{applied: 1, epoch: 2, chain: 3, queues: 4, deleted: 5, floor: 6, ids: 7, ignored: 9}
+	s := state{applied: 1, epoch: 2, chain: 3, queues: 4, deleted: 5, floor: 6, ids: 7, idBytes: 8, ignored: 9}
 	s.sends = sendCounters{ids: 10, bytes: 11}
-	requireFormat(t, s, state.encode, decodeState, batontest.Hex(t, "08 01 02 03 04 05 06 07 09 0a 0b"))
+	requireFormat(t, s, state.encode, decodeState, batontest.Hex(t, "09 01 02 03 04 05 06 07 08 09 0a 0b"))
 
 	info := &QueueInfo{Name: "q", ID: 1, Next: 2, Head: 3, Depth: 4, Bytes: 5, Enqueued: 6, Acked: 7, Duplicates: 8}
 	decodeInfo := func(b []byte) (*QueueInfo, error) { return decodeQueue("q", b) }

@@ -89,6 +89,7 @@ type state struct {
 	deleted uint64          // number of deleted queues
 	floor   record.Sequence // first sequence number of a new queue; above those of all deleted queues
 	ids     uint64          // number of retained deduplication IDs
+	idBytes uint64          // total length of those IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 	sends   sendCounters
 }

@@ -252,6 +252,11 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 		require.LessOrEqual(t, oldest, live[0], where)
 	}
 	require.EqualValues(t, len(m.ids), ix.DedupIDs(), where)
+	dedupBytes := 0
+	for id := range m.ids {
+		dedupBytes += len(id) + index.MoveIDOverhead
+	}
+	require.EqualValues(t, dedupBytes, ix.DedupBytes(), where)
 	at, any, err := ix.OldestDedupID()
 	require.NoError(t, err)
 	require.Equal(t, len(m.ids) > 0, any, where)

@@ -1,8 +1,5 @@
 package space
 
-// dedupIDBytes is the estimated size of a moved deduplication ID in the log.
-const dedupIDBytes = 128
-
 // MaxSnapshot returns the size in bytes of the largest snapshot that the disk can receive after the deletion of its log,
 // and reports whether that size is known.
 func (s State) MaxSnapshot() (bytes int64, known bool) {
@@ -11,10 +8,10 @@ func (s State) MaxSnapshot() (bytes int64, known bool) {
 }
 
 // RecoverySize returns the size in bytes to which a leader must shrink its log for a full follower with the given
-// capacity. It reports whether compaction can reach that size while it keeps the given number of deduplication IDs.
-func (s State) RecoverySize(capacity, dedupIDs int64) (bytes int64, reachable bool) {
+// capacity. It reports whether compaction can reach that size while it keeps the deduplication IDs.
+func (s State) RecoverySize(capacity int64) (bytes int64, reachable bool) {
 	follower := State{Segment: s.Segment, Free: capacity, Messages: s.Messages}
 	bytes = capacity - follower.Headroom()
-	compacted := s.Live + s.Live/8 + dedupIDs*dedupIDBytes // a copy is larger than its original
+	compacted := s.Live + s.Live/8 + s.Dedup // a copy is larger than its original
 	return bytes, s != State{} && compacted+s.Segment <= bytes
 }

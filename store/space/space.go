@@ -29,6 +29,7 @@ type State struct {
 	Log      int64 // size of the log
 	Live     int64 // part of Log that holds queued messages
 	Messages int64 // number of queued messages
+	Dedup    int64 // space to move all retained deduplication IDs
 	Obsolete int64 // part of Log before the first segment with queued messages
 	Oldest   int64 // space to copy the queued messages of that segment; 0 if it is the last segment, which cannot be compacted
 
@@ -62,10 +63,10 @@ func (s State) nearlyFullBytes() int64 { return s.Headroom() * 3 / 2 }
 func (s State) ToReclaim() int64 { return max(2*s.Headroom()-s.Free, 0) }
 
 // DedupDistance returns the distance in bytes from the end of the log beyond which deduplication IDs must be moved, so
-// that they do not retain more log than fits on the disk. ids is their number. limited is false if the disk has space.
-func (s State) DedupDistance(ids int64) (bytes int64, limited bool) {
-	// The distance must exceed the size of all moves, or they would cause further moves. The factor allows for long IDs.
-	return max(s.Headroom(), 4*ids*dedupIDBytes), s.ToReclaim() > 0
+// that they do not retain more log than fits on the disk. limited is false if the disk has space.
+func (s State) DedupDistance() (bytes int64, limited bool) {
+	// The distance must exceed the size of all moves, or they would cause further moves.
+	return max(s.Headroom(), 2*s.Dedup), s.ToReclaim() > 0
 }
 
 // garbage returns the bytes that only compaction or the consumption of older messages can free.
