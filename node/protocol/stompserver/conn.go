@@ -34,8 +34,8 @@ type conn struct {
 	lastSub    uint64
 	token      string        // random; distinguishes this connection's ack IDs from those of all others
 	deliveries deliveryTable // empty in STOMP 1.2
-	// transactions holds the activity of each open transaction, by name. It is nil until the first BEGIN.
-	transactions map[string]*transactionActivity
+	// transactions holds the activity of each open transaction, by transactionKey. It is nil until the first BEGIN.
+	transactions map[uint64]*transactionActivity
 	aliases      tempAliases               // the client's names for its temporary destinations
 	headers      []headerField             // buffer reused for each SEND
 	to           []destination.Destination // buffer reused for each SEND and SUBSCRIBE

@@ -274,7 +274,7 @@ func (c *conn) settleDelivery(f *stomp.Frame, sub *broker.Subscription, ref brok
 	if f.Command == stomp.CmdNack {
 		return c.nack(sub, ref, tx, receipt)
 	}
-	activity := c.transactions[tx]
+	activity := c.transactions[transactionKey(tx)]
 	if activity != nil {
 		activity.hasAck = true
 	}
