@@ -95,7 +95,7 @@ var connectorOptions = []Entry{
 		"Baton has connect-timeout. The import warns if the value is not 30 seconds.",
 	),
 	notNeeded("websocket.maxIdleTime", "Baton keeps idle WebSocket connections open. The import warns if the value is a limit."),
-	notNeeded("maxInactivityDurationInit*Delay", "Clients use Baton's initial delay of 10 seconds, or their own if it is shorter."),
+	notNeeded("maxInactivityDurationInit*Delay", "Clients use Baton's initial delay of up to 10 seconds, or their own if it is shorter."),
 	notNeeded("readCheckTime writeCheckTime", "ActiveMQ replaces this value with the one that it negotiates with the client."),
 	notNeeded("useKeepAlive keepAlive", "Baton always uses TCP keep-alive, and sends the heartbeats that a client requests."),
 	notNeeded("soTimeout connectionTimeout", "ActiveMQ does not disconnect a client when this time expires."),
