@@ -69,7 +69,7 @@ func addClusterResults(r *runreport.Report, c *cluster.Cluster) {
 	}
 	for _, run := range c.Tracker().Runs() {
 		if !run.FalseAlarm() {
-			r.Failovers = append(r.Failovers, runreport.NewFailover(run))
+			r.Failovers = append(r.Failovers, runreport.NewFailover(run.SinceFault()))
 		}
 	}
 	addNodeStates(r, c)

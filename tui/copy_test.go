@@ -56,7 +56,7 @@ func TestCopySelectionToClipboard(t *testing.T) {
 	require.Contains(t, ansi.Strip(m.View()), "copied the last line (requires OSC 52")
 
 	settle(t, m, "5", "y")
-	require.Contains(t, clip.text(t), "Failover 2: kill n1, n1 to n2, epoch 7 to 8")
+	require.Contains(t, clip.text(t), "Failover: kill n1, n1 to n2, epoch 7 to 8")
 
 	settle(t, m, "1", "x", "y")
 	require.Regexp(t, `^baton chaos kill n\d$`, clip.text(t))

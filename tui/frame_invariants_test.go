@@ -20,6 +20,8 @@ import (
 // invariants are checked by TestFramesOfRandomFaults. They read the text of the screens.
 var invariants = []invariant{
 	{"an outage has one duration", checkOutageDurations},
+	{"the phases and the clients count from the start of the outage", checkPhaseTimes},
+	{"a replay has the times of the phase chart", checkReplayTimes},
 	{"the duration of an outage changes little after its end", checkFinalOutages},
 	{"no send is confirmed during an outage", checkOutageAgainstCounts},
 	{"a problem is as old as its fault", checkProblemAges},
@@ -112,6 +114,56 @@ func checkOutageDurations(f *frame) (compared int, err error) {
 	return compared, err
 }
 
+var (
+	phaseRow      = regexp.MustCompile(`✓ (\w+ed|first receipt) +((?:about |at least )?` + durationPattern + `)`)
+	slowestClient = regexp.MustCompile(`slowest after ` + durationPattern)
+)
+
+// parseDuration parses a duration that durationPattern has matched.
+func parseDuration(text string) time.Duration {
+	d, _ := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
+	return d
+}
+
+// checkPhaseTimes checks that the phases are in order, that the promotion ends the outage, and that the
+// slowest client has waited at least until then.
+func checkPhaseTimes(f *frame) (compared int, err error) {
+	screen := f.screen(failoversScreen)
+	o := f.snap.LastOutage()
+	var previous time.Duration
+	for _, row := range phaseRow.FindAllStringSubmatch(screen, -1) {
+		compared++
+		elapsed := parseDuration(row[3])
+		wrongEnd := row[1] == "promoted" && row[2] != o.ElapsedText(f.snap.At)
+		if wrongEnd || elapsed < previous || (!o.Ongoing && !o.HasElection()) {
+			return compared, fmt.Errorf("see the phase %q:\n%s", row[1], screen)
+		}
+		previous = elapsed
+	}
+	m := slowestClient.FindStringSubmatch(screen)
+	if m != nil && parseDuration(m[1]) < parseDuration(textfmt.Duration(o.Duration)) {
+		return compared, fmt.Errorf("the clients returned during the outage:\n%s", screen)
+	}
+	return compared, nil
+}
+
+// checkReplayTimes checks that a replay has a step at the time of each phase on the failover screen.
+func checkReplayTimes(f *frame) (compared int, err error) {
+	beforeFault := len(f.model.ctx.Replay) < 2
+	e := f.snap.LastElection()
+	if beforeFault || e == nil || e.Outage != *f.snap.LastOutage() {
+		return 0, nil
+	}
+	replay := f.screenAt(overviewScreen, 100, 45) // too narrow for the phase chart
+	for _, row := range phaseRow.FindAllStringSubmatch(f.screen(failoversScreen), -1) {
+		compared++
+		if !regexp.MustCompile(`(?m)^ +\+?` + regexp.QuoteMeta(row[2])).MatchString(replay) {
+			return compared, fmt.Errorf("the phase %q ends at %s:\n%s", row[1], row[2], replay)
+		}
+	}
+	return compared, nil
+}
+
 // checkOutageAgainstCounts checks that the count of confirmed sends stands still while the last outage is said to last.
 func checkOutageAgainstCounts(f *frame) (compared int, err error) {
 	o := f.snap.LastOutage()
@@ -161,9 +213,9 @@ func checkProblemAges(f *frame) (compared int, err error) {
 	if watch == nil || age == nil {
 		return compared, nil
 	}
-	elapsed, err := time.ParseDuration(strings.ReplaceAll(watch[1], " ", ""))
+	elapsed := parseDuration(watch[1])
 	const rounding = 50 * time.Millisecond
-	if err == nil && parseNumber(age[1]) < uint64((elapsed-rounding).Seconds()) {
+	if parseNumber(age[1]) < uint64((elapsed - rounding).Seconds()) {
 		err = fmt.Errorf("the problem is younger than the failover:\n%s", screen)
 	}
 	return compared + 1, err
@@ -177,6 +229,9 @@ func checkReports(t *testing.T, run *recordedRun) {
 	for _, o := range last.Outages {
 		want := o.Cause + ": " + o.Label(last.At)
 		assert.Contains(t, text, want)
+		if o.HasElection() && o.FindRun(last.Failovers) != nil {
+			assert.Regexp(t, "promoted +"+o.DurationText(), text)
+		}
 		if run.output != "" {
 			unwrapped := strings.Join(strings.Fields(run.output), " ")
 			assert.Contains(t, unwrapped, want)

@@ -86,7 +86,7 @@ func TestFramesOfRandomFaults(t *testing.T) {
 	for _, r := range run.last().Failovers {
 		if r.Served() {
 			playback := recording.NewPlayback(run.recording)
-			playback.ReplayFailover(r)
+			playback.ReplayFailover(r, run.last().Outages)
 			c.checkFrames(fmt.Sprintf("the replay of failover %d", r.ID), playedFrames(t, playback))
 		}
 	}

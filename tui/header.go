@@ -133,14 +133,18 @@ func formatQuorum(s *data.Snapshot) string {
 	return fmt.Sprintf("%s %d/%d (%d required)", state, q.InSync, q.Replicas, q.Size)
 }
 
-// formatRates returns the leader's message rates, or the elapsed time during a failover.
+// formatRates returns the leader's message rates, or the duration of the outage during a failover.
 func formatRates(f page.Frame) (long, short string) {
 	s, t := f.Snap, f.Theme
 	if s.Message() != nil { // the learner sets the pace
 		return "", ""
 	}
-	if r := s.ActiveFailover(); r != nil {
-		text := t.Paint(style.Bad, "failover "+textfmt.Duration(max(0, f.Now.Sub(r.Fault))))
+	if s.ActiveFailover() != nil {
+		o := s.LastOutage()
+		if o == nil || !o.Ongoing {
+			return "", ""
+		}
+		text := t.Paint(style.Bad, "failover "+strings.TrimSuffix(o.ElapsedText(f.Now), "+"))
 		return text, text
 	}
 	l := s.LeaderNode()

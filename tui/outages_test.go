@@ -21,8 +21,20 @@ func TestScreensStateTheOutageInsteadOfTheElection(t *testing.T) {
 	for _, screen := range []string{"1", "2", "4", "5"} {
 		press(m, screen)
 		require.Contains(t, m.View(), "about 28.0 s", "screen %s", screen)
-		require.NotRegexp(t, `93 ms outage|in 93 ms`, m.View(), "screen %s", screen)
+		require.NotRegexp(t, `66 ms`, m.View(), "screen %s", screen)
 	}
+}
+
+func TestPhasesAndClientsCountFromTheStartOfTheOutage(t *testing.T) {
+	s := tuitest.MustState("client-impact")
+	o := s.LastOutage()
+	o.Start = o.End().Add(-28 * time.Second)
+	o.Duration = 28 * time.Second
+	o.Accuracy = failover.AtLeast
+	screen := startModel(Config{Theme: plain()}, s, 80, 24, "5").View()
+	require.Regexp(t, `suspected +27.9 s`, screen)
+	require.Regexp(t, `promoted +at least 28.0 s`, screen)
+	require.Contains(t, screen, "slowest after 29.2 s")
 }
 
 func TestOverviewNamesAnEarlierOutageWithoutAnElection(t *testing.T) {

@@ -54,10 +54,10 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 	require.Equal(t, `
 n1 is the leader of epoch 7.
 kill n1. No follower has detected the fault yet.
-A follower suspects that n1 failed, and reports it in ZooKeeper.
-A quorum voted for epoch 8 (sealed it), so n1 can no longer commit.
+A follower suspects that n1 failed.
+A quorum voted for epoch 8 (sealed it), and now rejects epoch 7.
 n2 is elected because it has the longest log.
-n2 committed a record and accepts clients. Producers reconnect.
+n2 committed a record and accepts clients. The outage ends.
 Sends are confirmed again.`, seen)
 	require.Contains(t, m.View(), "first receipt")
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {

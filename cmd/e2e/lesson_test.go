@@ -189,8 +189,8 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	require.NotEmpty(t, got.Actions)
 	require.Contains(t, got.Actions[0].Command, "baton chaos kill n")
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
-	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | duration |")
-	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")
+	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | elapsed |")
+	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover: kill n")
 
 	c := openConsole(t, "recording", "play", file)
 	c.until("[recording]")

@@ -84,7 +84,7 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	require.GreaterOrEqual(t, killed[first].StartedAt.Sub(before[first].Now), 5*time.Second)
 	c.until("HEALTHY") // a rolling restart is offered only for a healthy cluster
 	c.typed("5")
-	c.until("kill " + first + " at ")
+	c.until(first + " was killed in a drill: ")
 
 	c.typed("xA")
 	c.until("type prod to confirm")

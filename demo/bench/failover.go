@@ -183,7 +183,7 @@ func measureRuns(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, id
 			report.Problems = append(report.Problems, fmt.Sprintf("run %d: %v", i+1, err))
 			break
 		}
-		for _, p := range run.Phases() {
+		for _, p := range run.SinceFault().Phases() {
 			if p.At >= 0 { // a phase that did not occur has a negative time
 				millisByPhase[p.Name] = append(millisByPhase[p.Name], textfmt.Millis(p.At))
 			}
@@ -193,7 +193,7 @@ func measureRuns(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, id
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
 			textfmt.Millis(run.FirstReceipt.Sub(run.Fault))))
-		report.Failovers = append(report.Failovers, runreport.NewFailover(run))
+		report.Failovers = append(report.Failovers, runreport.NewFailover(run.SinceFault()))
 	}
 	for name, millis := range millisByPhase {
 		report.Phases[name] = summarizeDurations(millis)
@@ -255,7 +255,7 @@ func (r FailoverReport) Text() string {
 	fmt.Fprintf(&b, "%s, %s, milliseconds since the fault\n\n", r.Fault, textfmt.Count(len(r.Failovers), "run"))
 	t := textfmt.NewTable(&b)
 	fmt.Fprintln(t, "phase\tmin\tmedian\tmax")
-	for _, p := range (failover.Run{}).Phases() {
+	for _, p := range (failover.Election{}).Phases() {
 		if s, ok := r.Phases[p.Name]; ok {
 			fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\n", p.Name, s.Min, s.Median, s.Max)
 		}

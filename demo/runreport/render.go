@@ -136,21 +136,18 @@ func (f Failover) Title() string {
 	if electionStarted {
 		epochs += fmt.Sprintf(" to %d", f.Epoch)
 	}
-	return fmt.Sprintf("Failover %d: %s, %s to %s, %s, %s", f.ID, f.Cause, from, to, epochs, f.Outcome)
+	return fmt.Sprintf("Failover: %s, %s to %s, %s, %s", f.Cause, from, to, epochs, f.Outcome)
 }
 
 // Text renders the failover as plain text.
 func (f Failover) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  at %s\n", f.Title(), f.At.Format("15:04:05.000"))
-	const row = "  %-14s %12s %15s\n"
-	fmt.Fprintf(&b, row, "phase", "duration", "elapsed")
+	const row = "  %-14s %15s\n"
+	fmt.Fprintf(&b, row, "phase", "elapsed")
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, row, p.Name, msText("+", p.DurationMS), msText("", p.AtMS))
+		fmt.Fprintf(&b, row, p.Name, cmp.Or(p.Elapsed, "-"))
 		writeWrapped(&b, "      ", p.Why)
-	}
-	if f.RedundantMS != nil {
-		fmt.Fprintf(&b, "  the first follower was in sync with the new leader after %s\n", textfmt.DurationMillis(*f.RedundantMS))
 	}
 	if f.Clients != nil {
 		fmt.Fprintf(&b, "  clients: %s\n%s", f.Clients.Summary(), f.Clients.Text("    "))
@@ -231,9 +228,9 @@ func (r Report) writeNodesMarkdown(b *strings.Builder) {
 // Markdown renders the failover as Markdown.
 func (f Failover) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## %s\n\n| phase | duration | elapsed | explanation |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
+	fmt.Fprintf(&b, "## %s\n\n| phase | elapsed | explanation |\n|---|--:|---|\n", escapeMarkdown(f.Title()))
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("+", p.DurationMS), msText("", p.AtMS), escapeMarkdown(p.Why))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", p.Name, cmp.Or(p.Elapsed, "-"), escapeMarkdown(p.Why))
 	}
 	if len(f.Candidates) > 0 {
 		b.WriteString("\n| candidate | last epoch | log position | |\n|---|--:|--:|---|\n")
@@ -272,14 +269,6 @@ func clientsMarkdown(impact *failover.Impact) string {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", label, destinations, c.Reconnect(), c.Resent, c.Redelivered, risks)
 	}
 	return b.String()
-}
-
-// msText formats a number of milliseconds as a duration with a prefix, or returns "-" for nil.
-func msText(prefix string, v *float64) string {
-	if v == nil {
-		return "-"
-	}
-	return prefix + textfmt.DurationMillis(*v)
 }
 
 // escapeMarkdown makes s safe to use in a Markdown table cell.

@@ -45,21 +45,20 @@ type Messages struct {
 	Resent     uint64 `json:"resent"`   // in-doubt messages that the producer sent again
 }
 
-// Failover describes one change of leader.
+// Failover describes the election that ends an outage. Its times count from At, the start of that outage.
 type Failover struct {
-	ID           int           `json:"id"`
-	Cause        string        `json:"cause"`
-	At           time.Time     `json:"at"`
-	LeaderBefore string        `json:"leader_before"`
-	LeaderAfter  string        `json:"leader_after"`
-	EpochBefore  uint64        `json:"epoch_before"`
-	Epoch        uint64        `json:"epoch"`
-	TotalMS      *float64      `json:"total_ms,omitempty"` // duration of the phases; see [failover.Run.Duration]
-	Outcome      string        `json:"outcome"`            // human-readable duration of the election
-	Phases       []Phase       `json:"phases"`
-	Candidates   []Ballot      `json:"candidates,omitempty"`
-	Rule         election.Rule `json:"rule,omitempty"`
-	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
+	Cause        string            `json:"cause"`
+	At           time.Time         `json:"at"`
+	LeaderBefore string            `json:"leader_before"`
+	LeaderAfter  string            `json:"leader_after"`
+	EpochBefore  uint64            `json:"epoch_before"`
+	Epoch        uint64            `json:"epoch"`
+	TotalMS      *float64          `json:"total_ms,omitempty"` // duration of the outage; nil if it is ongoing
+	Accuracy     failover.Accuracy `json:"accuracy"`           // exact, about or at_least
+	Outcome      string            `json:"outcome"`            // human-readable duration of the outage
+	Phases       []Phase           `json:"phases"`
+	Candidates   []Ballot          `json:"candidates,omitempty"`
+	Rule         election.Rule     `json:"rule,omitempty"`
 	// WaitedForOperator is true if the failover of a demo ended only after a repair, such as a node restart.
 	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
 	// Clients is nil if the console had no client list.
@@ -92,10 +91,10 @@ type Ballot struct {
 
 // Phase is one step of a failover.
 type Phase struct {
-	Name       string   `json:"name"`
-	AtMS       *float64 `json:"at_ms,omitempty"`       // time since the fault
-	DurationMS *float64 `json:"duration_ms,omitempty"` // time since the previous phase
-	Why        string   `json:"reason,omitempty"`
+	Name    string   `json:"name"`
+	AtMS    *float64 `json:"at_ms,omitempty"`   // time since the start of the outage; nil if not reached
+	Elapsed string   `json:"elapsed,omitempty"` // human-readable form of AtMS
+	Why     string   `json:"reason,omitempty"`
 }
 
 // ActionStats summarizes the outage durations of the automatic failovers that one action caused.

@@ -96,10 +96,10 @@ func (f Failover) electedAt() time.Time {
 func (f Failover) summary(nodes int) string {
 	var b strings.Builder
 	if f.LeaderAfter == "" {
-		fmt.Fprintf(&b, "Failover %d: no leader was elected after %s\n", f.ID, f.Cause)
+		fmt.Fprintf(&b, "Failover: no leader was elected after %s\n", f.Cause)
 		return b.String()
 	}
-	fmt.Fprintf(&b, "Failover %d: %s is elected leader for epoch %d\n", f.ID, f.LeaderAfter, f.Epoch)
+	fmt.Fprintf(&b, "Failover: %s is elected leader for epoch %d\n", f.LeaderAfter, f.Epoch)
 	writeLogs(&b, f.candidateLogs())
 	if f.Rule != "" {
 		writeWrapped(&b, entryIndent, fmt.Sprintf("%s won because %s.", f.LeaderAfter, f.Rule.Explain()))

@@ -20,7 +20,6 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 			{At: start.Add(6 * time.Second), Text: "start n1"},
 		},
 		Failovers: []Failover{{
-			ID:          1,
 			Cause:       "kill n1",
 			At:          start.Add(3 * time.Second),
 			LeaderAfter: "n3",
@@ -51,7 +50,7 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 	assert.Contains(t, r.Summary(), `PASSED: no confirmed message was lost, and the cluster is healthy
 
    3.0s  kill n1
-   3.1s  Failover 1: n3 is elected leader for epoch 3
+   3.1s  Failover: n3 is elected leader for epoch 3
            n2  ###############.....  log ends at 3900  100 B behind
            n3  ################....  log ends at 4000  wins
            n4  ####################  log ends at 5000  older epoch

@@ -67,10 +67,10 @@ func TestFailoverWithoutZooKeeperIsAnOutage(t *testing.T) {
 }
 
 // ZooKeeper shows the new epoch before the event of the first vote arrives.
-func TestElectionAfterAnAlarmIsTimedFromTheFault(t *testing.T) {
+func TestElectionAfterAnAlarmIsTimedFromTheOutage(t *testing.T) {
 	s := tuitest.Failover()
 	run := s.LastFailover()
-	run.Fault = s.At.Add(-3 * time.Second)
+	s.LastOutage().Start = s.At.Add(-3 * time.Second)
 	run.Alarm = true
 	run.Sealed = time.Time{}
 	run.Elected = time.Time{}

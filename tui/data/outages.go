@@ -116,6 +116,15 @@ func (s *Snapshot) LastOutage() *failover.Outage {
 	return &s.Outages[len(s.Outages)-1]
 }
 
+// LastElection returns the newest failover with its outage, or nil if either is unknown.
+func (s *Snapshot) LastElection() *failover.Election {
+	r := s.LastFailover()
+	if r == nil {
+		return nil
+	}
+	return r.FindElection(s.Outages)
+}
+
 // OutagesByAction returns the sorted durations of the outages that one known action caused, such as "kill", and that
 // ended without a repair.
 func (s *Snapshot) OutagesByAction() map[string][]time.Duration {

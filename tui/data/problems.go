@@ -51,7 +51,12 @@ func (s *Snapshot) onsets() (list []adminapi.Symptom) {
 	if r := s.LastFailover(); r != nil {
 		hasElection := !r.FalseAlarm() || s.Epoch > r.EpochBefore // ZooKeeper can show an epoch before its events arrive
 		if hasElection && (!r.Served() || s.isFailingOver()) {
-			add(health.NoLeader, "", r.Fault)
+			since := r.Fault
+			o := s.LastOutage()
+			if o != nil && o.EpochBefore == r.EpochBefore && (o.Ongoing || o.HasElection()) {
+				since = o.Start
+			}
+			add(health.NoLeader, "", since)
 		}
 	}
 

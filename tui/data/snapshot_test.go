@@ -122,7 +122,7 @@ func TestForecast(t *testing.T) {
 	measured := tuitest.Healthy()
 	measured.Failovers = tuitest.CatchingUp().Failovers
 	measured.Outages = tuitest.CatchingUp().Outages
-	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically lasts 96 ms (1 run)")
+	require.Contains(t, derived(measured).Forecast(data.ActionKill, "n1").StallText, "typically lasts 62 ms (1 run)")
 	require.Contains(t, derived(measured).Forecast(data.ActionPause, "n1").StallText, "election timeout", "no pause was measured")
 	measured.Failovers[0].Repaired = measured.Failovers[0].Detected
 	require.Zero(t, derived(measured).Forecast(data.ActionKill, "n1").Runs, "a failover that waited for an operator is not counted")
@@ -264,7 +264,7 @@ func TestEpochsAndBallots(t *testing.T) {
 	require.Len(t, e, 2)
 	require.Equal(t, []any{uint64(8), "n2", true}, []any{e[0].Number, e[0].Leader, e[0].To.IsZero()})
 	require.Nil(t, e[0].Outage)
-	require.Equal(t, []any{"n1", "kill n1", 93 * time.Millisecond}, []any{e[1].Leader, e[1].Outage.Cause, e[1].Outage.Duration})
+	require.Equal(t, []any{"n1", "kill n1", 66 * time.Millisecond}, []any{e[1].Leader, e[1].Outage.Cause, e[1].Outage.Duration})
 	b, rule := data.Ballots(s.Events, 8)
 	require.Len(t, b, 2)
 	require.True(t, b[0].Won)

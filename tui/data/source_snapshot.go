@@ -23,6 +23,7 @@ func (s *Source) Snapshot() *Snapshot {
 		snap.Links = local.Links()
 		snap.Faults = local.Faults()
 	}
+	snap.Outages = s.building.outages.shared // extendHistory updates them, which needs a derived snapshot
 	s.collectState(snap)
 	if s.cfg.Lesson != nil {
 		snap.Lesson = s.cfg.Lesson()
@@ -81,7 +82,7 @@ func (s *Source) collectState(snap *Snapshot) {
 	if !snap.Launched {
 		snap.Failovers = s.mu.runs.list()
 	}
-	snap.Failovers = s.mu.clients.Annotate(snap.Failovers)
+	snap.Failovers = s.mu.clients.Annotate(snap.Failovers, snap.Outages)
 	s.collectNodesLocked(snap, now)
 	snap.Tree = s.mu.tree
 	if s.cfg.Tree == nil {

@@ -34,7 +34,7 @@ type Frame struct {
 
 // ReplayStep explains one phase of a failover.
 type ReplayStep struct {
-	Since string // time since the fault, such as "+12 ms"; empty for the state before the fault
+	Since string // time since the start of the outage, such as "+12 ms" or "about 21.0 s"; may be empty
 	Text  string
 }
 

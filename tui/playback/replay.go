@@ -21,13 +21,15 @@ func (f frames) Time(i int) time.Duration               { return f[i].At.Sub(f[0
 func (f frames) EventCount(i int) uint64                { return f[i].EventsTotal }
 func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
 
-// lastFinishedFailover returns the newest finished failover, or nil. A failover also counts as finished
-// one second after the promotion of the new leader, because a cluster may have no producers.
+// lastFinishedFailover returns the newest finished failover, or nil. A failover is finished when a send is
+// confirmed and the nodes have reported the end of the outage. It also counts as finished one second after the
+// promotion of the new leader, because a cluster may have no producers.
 func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	for i := len(s.Failovers) - 1; i >= 0; i-- {
 		r := &s.Failovers[i]
 		settled := !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > time.Second
-		if r.Done() || settled {
+		e := r.FindElection(s.Outages)
+		if settled || (e != nil && e.Done()) {
 			return r
 		}
 	}
@@ -40,8 +42,8 @@ const maxReplayWait = 5 * time.Second
 // hasNewerFailover reports whether a failover other than finished is in progress. finished must point to the
 // last finished failover in s, or be nil.
 func hasNewerFailover(s *data.Snapshot, finished *failover.Run) bool {
-	active := s.ActiveFailover()
-	return active != nil && active != finished
+	last := s.LastFailover()
+	return last != finished && (last.Done() || s.ActiveFailover() != nil)
 }
 
 // replayLastFailover starts a slow-motion replay of the newest finished failover. If a failover is in
@@ -99,7 +101,8 @@ func (c *Controller) startReplay(run *failover.Run) tea.Cmd {
 		c.replayFrames = frames
 		c.replay = recording.NewPlayback(&c.replayFrames)
 	}
-	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*run) })
+	outages := c.ctx.Live.Outages
+	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*run, outages) })
 }
 
 // framesAround returns the snapshots for the replay of a failover, or nil if the data is missing.

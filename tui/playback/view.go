@@ -5,9 +5,7 @@ import (
 	"math"
 	"time"
 
-	"baton/node/adminapi/failover"
 	"baton/node/pkg/textfmt"
-	"baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -79,8 +77,9 @@ func (c *Controller) Caption() string {
 	text := steps[len(steps)-1].Text
 	since := ""
 	afterFault := len(steps) > 1 // the first step describes the state before the fault
-	if afterFault {
-		since = "+" + textfmt.Duration(s.At.Sub(s.LastFailover().Fault))
+	e := s.LastElection()
+	if afterFault && e != nil {
+		since = "+" + textfmt.Duration(e.Elapsed(s.At))
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
 	right := t.Paint(style.Accent, since) + " "
@@ -116,56 +115,4 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 // leaderStep describes the state before a fault.
 func leaderStep(leader string, epoch uint64) page.ReplayStep {
 	return page.ReplayStep{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}
-}
-
-// explainElection says why a node was elected. The rule is empty if it is unknown.
-func explainElection(winner string, rule election.Rule) string {
-	switch rule {
-	case "":
-		return winner + " is elected because no candidate has a newer log."
-	case election.RuleJoinOrder:
-		return "The newest log wins, but the logs are equal. " + winner + " joined first."
-	}
-	return winner + " is elected because " + rule.Explain() + "."
-}
-
-// explainPhases explains the state before a failover, and each phase that it has reached in s.
-func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
-	oldLeader := r.LeaderBefore
-	newLeader := r.LeaderAfter
-	epoch := max(r.Epoch, r.EpochBefore+1) // r.Epoch is 0 until the new epoch is known
-	steps := []page.ReplayStep{leaderStep(oldLeader, r.EpochBefore)}
-	addIfReached := func(at time.Time, text string) {
-		if !at.IsZero() {
-			since := textfmt.Duration(max(0, at.Sub(r.Fault)))
-			steps = append(steps, page.ReplayStep{Since: "+" + since, Text: text})
-		}
-	}
-
-	faultPrecedesDetection := !r.Alarm && !r.Fault.Equal(r.Detected)
-	switch {
-	case r.Planned:
-		addIfReached(r.Fault, r.Cause+". The leader starts the election itself.")
-	case faultPrecedesDetection:
-		addIfReached(r.Fault, r.Cause+". No follower has detected the fault yet.")
-	}
-	const repair = "An operator repairs a fault, so that a quorum can form."
-	repaired := r.Repaired.After(r.Fault) && !r.Repaired.After(s.At)
-	beforeSeal := r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)
-	beforeDetection := r.Repaired.Before(r.Detected)
-	if repaired && beforeDetection {
-		addIfReached(r.Repaired, repair)
-	}
-	addIfReached(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", oldLeader))
-	if repaired && beforeSeal && !beforeDetection {
-		addIfReached(r.Repaired, repair)
-	}
-	addIfReached(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, oldLeader))
-
-	_, rule := data.Ballots(s.Events, epoch)
-	addIfReached(r.Elected, explainElection(newLeader, rule))
-	addIfReached(r.Promoted, newLeader+" committed a record and accepts clients. Producers reconnect.")
-
-	addIfReached(r.FirstReceipt, "Sends are confirmed again.")
-	return steps
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi"
+	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/tuitest"
 )
 
@@ -24,12 +27,25 @@ func TestSpeedIsARoundFigure(t *testing.T) {
 }
 
 // After a blackout, no node can suspect the leader until an operator has started it.
-func TestRepairIsExplainedInTimeOrder(t *testing.T) {
+func TestEachActionHasItsOwnTime(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	r := s.LastFailover()
-	r.Fault = r.Detected.Add(-2 * time.Second)
-	r.Repaired = r.Fault.Add(time.Second)
-	steps := explainPhases(s, r)
-	require.Contains(t, steps[2].Text, "repairs")
-	require.Contains(t, steps[3].Text, "suspects")
+	r.Fault = r.Detected.Add(-3 * time.Second)
+	r.Cause = "kill n1, kill n3"
+	r.Compound = true
+	o := s.LastOutage()
+	o.Cause = r.Cause
+	o.Duration = r.Promoted.Sub(r.Fault)
+	s.Events = []adminapi.Event{
+		data.NewActionEvent(r.Fault, "n1", "kill n1"),
+		data.NewActionEvent(r.Fault.Add(time.Second), "n3", "kill n3"),
+		data.NewActionEvent(r.Fault.Add(2*time.Second), "n1", "start n1"),
+		{At: r.Detected, Node: "n1", Kind: adminapi.KindSuspected},
+	}
+	require.Equal(t, []page.ReplayStep{
+		{Since: "+0.0 ms", Text: "kill n1. No follower has detected the fault yet."},
+		{Since: "+1.00 s", Text: "kill n3."},
+		{Since: "+2.00 s", Text: "start n1."},
+		{Since: "+3.00 s", Text: "n1 no longer leads, and asks for an election."},
+	}, explainPhases(s, r)[1:5])
 }

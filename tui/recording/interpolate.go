@@ -23,7 +23,7 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
-	s.Outages = outagesAt(after.Outages, at)
+	s.Outages = outagesAt(after, at)
 	s.Events, s.EventsTotal = eventsUntil(after, at)
 	s.Logs, s.LogsTotal = logsUntil(after, at)
 
@@ -150,20 +150,25 @@ func runAt(r failover.Run, at time.Time) failover.Run {
 	return r
 }
 
-// outagesAt returns the outages as they were at the given time. An outage that ends later is ongoing.
-func outagesAt(outages []failover.Outage, at time.Time) []failover.Outage {
-	n := len(outages)
-	for n > 0 && outages[n-1].Start.After(at) {
-		n--
+// outagesAt returns the outages of s as they were at the given time. An outage that ends later is ongoing.
+// An outage with an election ends together with the promotion.
+func outagesAt(s *data.Snapshot, at time.Time) []failover.Outage {
+	cutoff := at.Add(clockSlack)
+	for i, o := range slices.Backward(s.Outages) {
+		e := o.FindElection(s.Failovers)
+		if e != nil {
+			o.Start = e.Start().In(o.Start.Location())
+		}
+		if o.Start.After(cutoff) {
+			continue
+		}
+		if o.End().After(cutoff) {
+			o.Ongoing = true
+			o.Duration = 0
+			o.LeaderAfter = ""
+			o.Epoch = 0
+		}
+		return append(s.Outages[:i:i], o)
 	}
-	if n == 0 || !outages[n-1].End().After(at) {
-		return outages[:n:n]
-	}
-	out := slices.Clone(outages[:n])
-	last := &out[n-1]
-	last.Ongoing = true
-	last.Duration = 0
-	last.LeaderAfter = ""
-	last.Epoch = 0
-	return out
+	return nil
 }

@@ -28,9 +28,15 @@ type Playback struct {
 	offset   time.Duration // offset from the current frame
 	playing  bool
 	speed    float64
-	segments []segment     // time ranges of the failover replay, each with its own speed; nil outside a replay
-	replayed *failover.Run // failover of the last replay; nil if there was none
+	segments []segment // time ranges of the failover replay, each with its own speed; nil outside a replay
+	replayed *replay   // failover of the last replay; nil if there was none
 	cache    frameCache
+}
+
+// replay holds the final state of a replayed failover.
+type replay struct {
+	run     failover.Run
+	outages []failover.Outage
 }
 
 // Limits of the playback speed, as multiples of real time.
@@ -58,7 +64,7 @@ func (f *Playback) now() time.Duration { return f.frames.Time(f.frame) + f.offse
 
 // inReplay reports whether the playback position is within the replayed failover.
 func (f *Playback) inReplay() bool {
-	return f.replayed != nil && InReplayWindow(f.replayed, f.frames.Start().Add(f.now()))
+	return f.replayed != nil && InReplayWindow(&f.replayed.run, f.frames.Start().Add(f.now()))
 }
 
 // shouldInterpolate reports whether the position is within the replayed failover, or whether
@@ -226,13 +232,14 @@ func (f *Playback) StepSpeed(step int) {
 }
 
 // ReplayFailover plays a failover in slow motion over ten seconds and then pauses. Each phase stays
-// on screen long enough to read. The last frame shows the recovered cluster.
-func (f *Playback) ReplayFailover(r failover.Run) {
+// on screen long enough to read. The last frame shows the recovered cluster. The outages replace those
+// of the frames, because the nodes report an outage late and can correct it afterwards.
+func (f *Playback) ReplayFailover(r failover.Run, outages []failover.Outage) {
 	fault := r.Fault.Sub(f.frames.Start())
 	begin, segments := replaySegments(r, fault)
 	f.segments = segments
 	f.playing = true
-	f.replayed = &r
+	f.replayed = &replay{run: r, outages: outages}
 	f.Seek(begin)
 }
 
@@ -258,9 +265,10 @@ const settleTime = 1250 * time.Millisecond
 // The fault argument and the result begin are offsets from the first frame.
 func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
 	ends := []time.Duration{0} // times since the fault at which the phases end
-	for _, p := range r.Phases() {
-		if p.At > ends[len(ends)-1] {
-			ends = append(ends, p.At)
+	for _, at := range r.PhaseEnds() {
+		end := at.Sub(r.Fault)
+		if end > ends[len(ends)-1] {
+			ends = append(ends, end)
 		}
 	}
 	total := ends[len(ends)-1]
@@ -281,9 +289,9 @@ func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, o
 type position struct {
 	frame       int
 	at          time.Time
-	interpolate bool          // show an interpolated state instead of the frame
-	lookahead   int           // later frame that supplies the events for interpolation
-	replayed    *failover.Run // final state of the replayed failover; may be nil
+	interpolate bool    // show an interpolated state instead of the frame
+	lookahead   int     // later frame that supplies the events for interpolation
+	replayed    *replay // final state of the replayed failover; may be nil
 	status      data.PlaybackStatus
 }
 
@@ -352,24 +360,26 @@ func (c *frameCache) snapshotAt(frames Frames, pos position) (*data.Snapshot, er
 		if err != nil {
 			return nil, err
 		}
-		shown = *Interpolate(before, withFailover(after, pos.replayed), pos.at)
+		if pos.status.Failover {
+			after = withFailover(after, pos.replayed)
+		}
+		shown = *Interpolate(before, after, pos.at)
 	}
 	shown.Playback = &pos.status
 	return &shown, nil
 }
 
 // withFailover returns a copy of s that contains the final state of a failover. The snapshot may be
-// older than the events that complete the failover. It returns s if r is nil.
-func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
-	if r == nil || s.At.Before(r.Fault.Add(-ReplayMargin)) {
-		return s
-	}
+// older than the events that complete the failover.
+func withFailover(s *data.Snapshot, final *replay) *data.Snapshot {
+	r := final.run
 	out := *s
+	out.Outages = final.outages
 	// EpochBefore identifies a failover and is the sort key of the list.
 	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(other failover.Run) bool {
 		return other.EpochBefore == r.EpochBefore
 	})
 	index := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
-	out.Failovers = slices.Insert(out.Failovers, index, *r)
+	out.Failovers = slices.Insert(out.Failovers, index, r)
 	return &out
 }

@@ -63,7 +63,7 @@ func failedOver() (fakeFrames, failover.Run) {
 func TestReplayFailoverShowsEveryPhase(t *testing.T) {
 	frames, r := failedOver()
 	f := recording.NewPlayback(frames)
-	f.ReplayFailover(r)
+	f.ReplayFailover(r, nil)
 	states := map[string]time.Duration{} // screen time of each state
 	var order []string
 	took := time.Duration(0)

@@ -23,7 +23,7 @@ import (
 func checkReplay(t *testing.T, frames recording.Frames, r failover.Run) {
 	t.Helper()
 	f := recording.NewPlayback(frames)
-	f.ReplayFailover(r)
+	f.ReplayFailover(r, nil)
 	for {
 		s, err := f.Current()
 		require.NoError(t, err)

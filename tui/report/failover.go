@@ -10,19 +10,16 @@ import (
 	"baton/demo/runreport"
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
-	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 )
 
 // NewFailover builds the report for one failover and explains it. The events must be sorted by
 // time, and may cover the whole run.
-func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
-	f := runreport.NewFailover(run)
+func NewFailover(e failover.Election, events []adminapi.Event) runreport.Failover {
+	f := runreport.NewFailover(e)
+	run := e.Run
 	runEvents := eventsOfRun(run, events)
 	f.Candidates, f.Rule = data.Ballots(runEvents, run.Epoch)
-	if at := firstInSyncTime(run, runEvents); !at.IsZero() {
-		f.RedundantMS = new(textfmt.Millis(at.Sub(run.Fault)))
-	}
 	for i := range f.Phases {
 		f.Phases[i].Why = explainPhase(run, i, runEvents, f)
 	}
@@ -47,33 +44,14 @@ func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	return events[:min(count, runEventsMax)]
 }
 
-// firstInSyncTime returns when the first follower caught up with the new leader, or the zero time.
-func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
-	for _, e := range events {
-		if e.Kind == adminapi.KindInSync && e.Epoch == run.Epoch && !e.At.Before(run.Fault) {
-			return e.At
-		}
-	}
-	return time.Time{}
-}
-
 const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. " +
 	"Reachability, weight and join order break ties."
 
-// The indexes of the phases in [failover.Run.Phases].
-const (
-	phaseDetected = iota
-	phaseSealed
-	phaseElected
-	phasePromoted
-	phaseFirstReceipt
-)
-
-// explainPhase returns the explanation of a failover phase, given its index in run.Phases.
+// explainPhase returns the explanation of a failover phase, given its index in run.PhaseEnds.
 func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runreport.Failover) string {
-	missing := run.Phases()[phase].At < 0
+	missing := run.PhaseEnds()[phase].IsZero()
 	pendingOrPlanned := !run.Served() || run.Planned
-	optional := phase == phaseDetected && pendingOrPlanned // such a failover is explained even without a detection
+	optional := phase == failover.PhaseSuspected && pendingOrPlanned // such a failover is explained even without a detection
 	if missing && !optional {
 		return explainMissingPhase(run, phase)
 	}
@@ -81,28 +59,26 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 	leader := cmp.Or(run.LeaderAfter, "the elected node")
 	epoch := max(run.Epoch, run.EpochBefore+1) // run.Epoch is 0 until the new epoch is known
 	switch phase {
-	case phaseDetected:
+	case failover.PhaseSuspected:
 		return explainDetection(run, events)
-	case phaseSealed:
+	case failover.PhaseSealed:
 		return explainSeal(run, epoch, f.Candidates)
-	case phaseElected:
+	case failover.PhaseElected:
 		if f.Rule == "" {
 			return electionRuleText
 		}
 		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", leader, f.Rule.Explain())
-	case phasePromoted:
+	case failover.PhasePromoted:
 		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", leader, epoch)
 	}
 
-	return explainFirstReceipt(run, leader) // only phaseFirstReceipt remains
+	return explainFirstReceipt(run, leader) // only failover.PhaseFirstReceipt remains
 }
 
 // explainFirstReceipt explains the last phase, which ends when the new leader confirms a send.
 func explainFirstReceipt(run failover.Run, leader string) string {
 	if !run.Heard { // the time comes from the leader, and not from a producer
-		wait := textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted)))
-		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
-			wait, leader)
+		return leader + " confirmed its first send. The producers may have been idle until then."
 	}
 	return "A producer reconnected and its send was confirmed."
 }
@@ -125,9 +101,9 @@ func explainSeal(run failover.Run, epoch uint64, ballots []runreport.Ballot) str
 func explainMissingPhase(run failover.Run, phase int) string {
 	if run.Served() {
 		switch phase {
-		case phaseFirstReceipt:
+		case failover.PhaseFirstReceipt:
 			return "The new leader is ready, but no producer has sent a message yet."
-		case phaseDetected:
+		case failover.PhaseSuspected:
 			if run.HasKnownFault() {
 				return "No failure detection was needed, because the leader stepped down."
 			}
@@ -137,13 +113,13 @@ func explainMissingPhase(run failover.Run, phase int) string {
 
 	newEpoch := max(run.Epoch, run.EpochBefore+1) // run.Epoch is 0 until the new epoch is known
 	switch phase {
-	case phaseSealed:
+	case failover.PhaseSealed:
 		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", newEpoch)
-	case phaseElected:
+	case failover.PhaseElected:
 		return electionRuleText
-	case phasePromoted:
+	case failover.PhasePromoted:
 		return fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", newEpoch)
-	case phaseFirstReceipt:
+	case failover.PhaseFirstReceipt:
 		return "This phase ends when the new leader confirms a send."
 	}
 	return ""
@@ -177,8 +153,6 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 // explainFault explains how the followers notice the given action on the leader.
 func explainFault(action string) string {
 	switch action {
-	case failover.ActionSuspected:
-		return "The phases start at the first suspicion. The outage also includes the time before it."
 	case "kill":
 		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
 	case "pause", "cut":

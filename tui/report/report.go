@@ -49,12 +49,14 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		if run.FalseAlarm() {
 			continue
 		}
-		f := NewFailover(run, events)
-		r.Failovers = append(r.Failovers, f)
+		e := run.FindElection(s.Outages)
+		if e != nil {
+			r.Failovers = append(r.Failovers, NewFailover(*e, events))
+		}
 		const maxWait = 10 * time.Second
 		overdue := !run.Done() && s.At.Sub(run.Fault) > maxWait
 		if loadRunning && overdue {
-			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
+			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after a failover (%s)", run.Cause))
 		}
 	}
 	return r

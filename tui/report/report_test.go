@@ -25,13 +25,11 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Equal(t, "degraded", r.Health)
 	require.Len(t, r.Failovers, 2)
 	f := r.Failovers[1]
-	require.Equal(t, []any{"kill n1", "n1", "n2", 93.0, 71.0}, []any{f.Cause, f.LeaderBefore, f.LeaderAfter, *f.TotalMS, *f.RedundantMS})
-	sum := 0.0
+	require.Equal(t, []any{"kill n1", "n1", "n2", 66.0}, []any{f.Cause, f.LeaderBefore, f.LeaderAfter, *f.TotalMS})
 	for _, p := range f.Phases {
 		require.NotEmpty(t, p.Why)
-		sum += *p.DurationMS
 	}
-	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
+	require.Equal(t, f.TotalMS, f.Phases[failover.PhasePromoted].AtMS)
 	require.Equal(t, []runreport.Ballot{
 		{Node: "n2", Position: 1048210, LastEpoch: 7, Won: true},
 		{Node: "n3", Position: 1048208, LastEpoch: 7},
@@ -47,21 +45,21 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Equal(t, runreport.ActionStats{
 		Action:   "kill",
 		Runs:     2,
-		MinMS:    93,
-		MedianMS: 94.5,
-		MaxMS:    96,
+		MinMS:    62,
+		MedianMS: 64,
+		MaxMS:    66,
 	}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
-	require.Contains(t, text, "Failover 2: kill n1, n1 to n2, epoch 7 to 8, election took 54 ms")
-	for _, want := range []string{"kill n1: 93 ms outage", "confirmed 418203", "--fault kill:n1@14m0s"} {
+	require.Contains(t, text, "Failover: kill n1, n1 to n2, epoch 7 to 8, 66 ms outage")
+	for _, want := range []string{"kill n1: 66 ms outage", "confirmed 418203", "--fault kill:n1@14m0s"} {
 		require.Contains(t, text, want)
 	}
 	for line := range strings.Lines(text) {
 		require.LessOrEqual(t, utf8.RuneCountInString(strings.TrimSuffix(line, "\n")), 80, line)
 	}
-	require.Contains(t, md, "| suspected | +12 ms | 12 ms |")
+	require.Contains(t, md, "| suspected | 12 ms |")
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Contains(t, string(b), `"first receipt"`)
@@ -91,6 +89,7 @@ func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 		EpochBefore:  8,
 	},
 		failover.Run{ID: 4, Cause: "suspected", Fault: s.At.Add(-50e9), Alarm: true})
+	s.Outages = append(s.Outages, failover.Outage{Start: s.At.Add(-time.Minute), Ongoing: true, EpochBefore: 8})
 	s.Derive()
 	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Failovers, 3, "a false alarm is no failover")
@@ -98,7 +97,8 @@ func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	require.Equal(t, []string{
 		"2 confirmed messages were lost",
 		"1 message was delivered twice",
-		"no send was confirmed after failover 3 (pause n2)",
+		"the report ends during an outage",
+		"no send was confirmed after a failover (pause n2)",
 	}, r.Problems)
 	require.Contains(t, r.Text(), "! 2 confirmed messages were lost")
 }
@@ -176,7 +176,7 @@ func TestReportOfCraftedSnapshotIsBounded(t *testing.T) {
 // After a blackout, the old leader can be the first node that asks for an election.
 func TestOldLeaderDoesNotDetectItsOwnFailure(t *testing.T) {
 	s := tuitest.TwoFailovers()
-	run := *s.LastFailover()
+	run := *s.LastElection()
 	run.Action = "blackout"
 	events := []adminapi.Event{{At: run.Detected, Node: run.LeaderBefore, Kind: adminapi.KindSuspected, Epoch: run.EpochBefore}}
 	why := report.NewFailover(run, events).Phases[0].Why
@@ -184,8 +184,7 @@ func TestOldLeaderDoesNotDetectItsOwnFailure(t *testing.T) {
 	require.NotContains(t, why, "follower")
 }
 
-func TestElectionWithoutItsFirstEventsHasNoDuration(t *testing.T) {
+func TestElectionWithoutItsFirstEventsHasNoPhases(t *testing.T) {
 	run := failover.Run{Action: failover.ActionElection, Fault: tuitest.At(), Promoted: tuitest.At(), Epoch: 2}
-	require.Equal(t, "start not observed", report.NewFailover(run, nil).Outcome)
 	require.Nil(t, failover.Outage{EpochBefore: 1, Epoch: 2}.FindRun([]failover.Run{run}))
 }

@@ -426,7 +426,7 @@ func earlierFailover() failover.Run {
 	return r
 }
 
-// setFailovers stores the failovers in s, and one outage of the same duration for each.
+// setFailovers stores the failovers in s, and for each an outage from its fault to its promotion.
 func setFailovers(s *data.Snapshot, runs ...failover.Run) {
 	s.Failovers = runs
 	s.Outages = nil
@@ -440,7 +440,7 @@ func setFailovers(s *data.Snapshot, runs ...failover.Run) {
 			EpochBefore:  r.EpochBefore,
 		}
 		if r.Served() {
-			o.Duration = r.Duration()
+			o.Duration = r.Promoted.Sub(r.Fault)
 			o.LeaderAfter = r.LeaderAfter
 			o.Epoch = r.Epoch
 		}

@@ -192,7 +192,7 @@ func TestTrainerAddsResetsAndFreesSeats(t *testing.T) {
 		"ssh -p 2222 NAME@10.0.0.1",
 		"bob (left)",
 		"seat 3: the disk is full",
-		"93 ms",
+		"66 ms",
 		"61710",
 	} {
 		require.Contains(t, f.press("end"), want)

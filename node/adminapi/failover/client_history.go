@@ -97,11 +97,29 @@ type ClientHistory struct {
 	// LoadPrefix starts the names of the demo's load clients. It may be empty.
 	LoadPrefix string
 
-	terms      []*term              // in ascending order of epoch
-	changed    bool                 // a term has changed since the impacts were computed
-	computedAt time.Time            // time of the last computation
-	impacts    map[uint64]*Impact   // by the epoch that the failover ended
-	faults     map[uint64]time.Time // fault time used for each impact that is not final, by epoch
+	terms      []*term            // in ascending order of epoch
+	changed    bool               // a term has changed since the impacts were computed
+	computedAt time.Time          // time of the last computation
+	impacts    map[uint64]*Impact // by the epoch that the failover ended
+	tracked    []trackedRun       // input of the last computation
+}
+
+// A trackedRun is a failover whose impact can still change.
+type trackedRun struct {
+	Run
+	began time.Time // the fault, or the start of the outage if that is earlier
+}
+
+func trackRun(r Run, outages []Outage) trackedRun {
+	e := r.FindElection(outages)
+	if e != nil && e.Start().Before(r.Fault) {
+		return trackedRun{r, e.Start()}
+	}
+	return trackedRun{r, r.Fault}
+}
+
+func (r trackedRun) hasSameTimes(other trackedRun) bool {
+	return r.Fault.Equal(other.Fault) && r.began.Equal(other.began)
 }
 
 // Observe records the changes to a leader's connections. All times are on the clock of the runs. Empty
@@ -136,12 +154,13 @@ func (h *ClientHistory) findTerm(epoch uint64) (int, bool) {
 }
 
 // Annotate returns a copy of runs with Run.Clients set wherever the client lists of the old leader
-// and of a later leader are known. The impacts are shared and must not be modified.
-func (h *ClientHistory) Annotate(runs []Run) []Run {
+// and of a later leader are known. It lists the clients that were connected at the start of the outage.
+// The impacts are shared and must not be modified.
+func (h *ClientHistory) Annotate(runs []Run, outages []Outage) []Run {
 	if len(h.terms) == 0 {
 		return runs
 	}
-	h.updateImpacts(runs)
+	h.updateImpacts(runs, outages)
 	runs = slices.Clone(runs)
 	retained := map[uint64]*Impact{} // replaces h.impacts, which drops the impacts of older failovers
 	listed := 0
@@ -169,29 +188,28 @@ const matchedPerSecond = 2000
 
 // updateImpacts recomputes the impacts that are not final, if their inputs have changed. It makes an
 // impact final when its ReturnWindow has passed, or when the term of the old leader has been dropped.
-func (h *ClientHistory) updateImpacts(runs []Run) {
+func (h *ClientHistory) updateImpacts(runs []Run, outages []Outage) {
 	newest := h.terms[len(h.terms)-1]
-	tracked, faults := h.finalizeImpacts(runs)
+	tracked := h.finalizeImpacts(runs, outages)
 
 	// With many connections, changes are applied less often, to limit the work of matching.
 	minInterval := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
 	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= minInterval
-	upToDate := !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal)
+	upToDate := !outdated && slices.EqualFunc(tracked, h.tracked, trackedRun.hasSameTimes)
 	if len(tracked) == 0 || upToDate {
 		return
 	}
 
 	h.changed = false
 	h.computedAt = newest.until
-	h.faults = faults
+	h.tracked = tracked
 	h.computeImpacts(tracked)
 }
 
 // finalizeImpacts makes an impact final if its ReturnWindow has passed or the term of the old leader has
-// been dropped. It returns the runs whose impacts can still change, and their fault times by old epoch.
-func (h *ClientHistory) finalizeImpacts(runs []Run) (tracked []Run, faults map[uint64]time.Time) {
+// been dropped. It returns the runs whose impacts can still change.
+func (h *ClientHistory) finalizeImpacts(runs []Run, outages []Outage) (tracked []trackedRun) {
 	newest := h.terms[len(h.terms)-1]
-	faults = map[uint64]time.Time{}
 	for _, r := range runs {
 		impact := h.impacts[r.EpochBefore]
 		_, hasOldTerm := h.findTerm(r.EpochBefore)
@@ -207,24 +225,23 @@ func (h *ClientHistory) finalizeImpacts(runs []Run) (tracked []Run, faults map[u
 			final.Final = true
 			h.impacts[r.EpochBefore] = &final
 		case hasOldTerm:
-			tracked = append(tracked, r)
-			faults[r.EpochBefore] = r.Fault
+			tracked = append(tracked, trackRun(r, outages))
 		}
 	}
-	return tracked, faults
+	return tracked
 }
 
 // computeImpacts matches the clients before and after each run, and stores the resulting impacts.
-func (h *ClientHistory) computeImpacts(tracked []Run) {
+func (h *ClientHistory) computeImpacts(tracked []trackedRun) {
 	if h.impacts == nil {
 		h.impacts = map[uint64]*Impact{}
 	}
 	for i, matches := range matchClients(tracked, h.terms) {
 		r := tracked[i]
 		oldTerm, _ := h.findTerm(r.EpochBefore) // a run is tracked only while this term exists
-		impact := summarizeMatches(r, matches, h.LoadPrefix)
+		impact := summarizeMatches(r.Run, matches, h.LoadPrefix)
 		lastObserved := h.terms[oldTerm].until
-		listAge := max(0, r.Fault.Sub(lastObserved))
+		listAge := max(0, r.began.Sub(lastObserved))
 		impact.ListAgeMS = textfmt.Millis(listAge)
 		h.impacts[r.EpochBefore] = impact
 	}

@@ -38,7 +38,9 @@ type Run struct {
 	// comes from the leader's event, and can be much later than the end of the outage.
 	Heard bool
 
-	Clients *Impact `json:",omitempty"` // set by [ClientHistory.Annotate]; nil if unknown
+	// Clients is set by [ClientHistory.Annotate], and is nil if unknown. Its waits count from Fault, because the
+	// nodes can correct the start of the outage at any time. Use [Election.Impact] for display.
+	Clients *Impact `json:",omitempty"`
 
 	early []time.Time // receipts reported before the promotion event; at most earlyMax
 }
@@ -46,12 +48,6 @@ type Run struct {
 // FalseAlarm reports whether no election followed a suspicion, an announced transfer or a dismissed fault.
 func (r Run) FalseAlarm() bool {
 	return r.Alarm && r.Sealed.IsZero() && r.Elected.IsZero() && r.Promoted.IsZero()
-}
-
-// Phase is one step of a failover.
-type Phase struct {
-	Name string
-	At   time.Duration // time since the fault; -1 if not reached
 }
 
 // Done reports whether the new leader has confirmed a send.
@@ -106,21 +102,9 @@ const (
 	ActionElection  = "election"  // only the election was observed
 )
 
-// Phases returns the five phases in order.
-func (r Run) Phases() []Phase {
-	since := func(t time.Time) time.Duration {
-		if t.IsZero() {
-			return -1
-		}
-		return max(0, t.Sub(r.Fault))
-	}
-	return []Phase{
-		{"suspected", since(r.Detected)},
-		{"sealed", since(r.Sealed)},
-		{"elected", since(r.Elected)},
-		{"promoted", since(r.Promoted)},
-		{"first receipt", since(r.FirstReceipt)},
-	}
+// PhaseEnds returns the times at which the five phases ended, in order.
+func (r Run) PhaseEnds() []time.Time {
+	return []time.Time{r.Detected, r.Sealed, r.Elected, r.Promoted, r.FirstReceipt}
 }
 
 // Running returns the index of the phase in progress, or -1 if the new leader serves. A planned
@@ -129,9 +113,9 @@ func (r Run) Running() (phase int) {
 	if r.Served() {
 		return -1
 	}
-	for i, p := range r.Phases() {
-		reached := p.At >= 0
-		skipped := i == 0 && r.Planned
+	for i, end := range r.PhaseEnds() {
+		reached := !end.IsZero()
+		skipped := i == PhaseSuspected && r.Planned
 		if reached || skipped {
 			phase = i + 1
 		}

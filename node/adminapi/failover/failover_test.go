@@ -47,7 +47,7 @@ func failoverEvents(base int) []adminapi.Event {
 }
 
 func millis(r failover.Run) (out []int) {
-	for _, p := range r.Phases() {
+	for _, p := range r.SinceFault().Phases() {
 		if p.At < 0 {
 			out = append(out, -1)
 		} else {

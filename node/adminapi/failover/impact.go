@@ -43,7 +43,7 @@ type ClientImpact struct {
 	Identical int `json:"identical,omitempty"`
 
 	Returned    bool     `json:"returned"`
-	ReconnectMS *float64 `json:"reconnect_ms,omitempty"` // time from the fault to the new connection
+	ReconnectMS *float64 `json:"reconnect_ms,omitempty"` // wait for the new connection; see [Election.Impact]
 	Epoch       uint64   `json:"epoch,omitempty"`        // epoch of the leader to which the client returned
 	Resent      Count    `json:"resent"`
 	Redelivered Count    `json:"redelivered"`

@@ -130,7 +130,7 @@ func connectedAt(t *term, fault time.Time) (matches []match) {
 // Each connection matches at most one client. The newest failover is matched first. Otherwise, a
 // client that survives two failovers could be mistaken for an identical client that never returned
 // after the first failover.
-func matchClients(runs []Run, terms []*term) [][]match {
+func matchClients(runs []trackedRun, terms []*term) [][]match {
 	matches := make([][]match, len(runs))
 	for _, t := range terms {
 		var arrivals []*client
@@ -141,7 +141,7 @@ func matchClients(runs []Run, terms []*term) [][]match {
 		for i, r := range slices.Backward(runs) {
 			switch {
 			case r.EpochBefore == t.epoch: // the failover ended this term
-				matches[i] = connectedAt(t, r.Fault)
+				matches[i] = connectedAt(t, r.began)
 			case r.EpochBefore < t.epoch: // an earlier term has filled matches[i], and its clients may return in this one
 				matchArrivals(matches[i], arrivals, t.epoch, r.returnDeadline())
 			}

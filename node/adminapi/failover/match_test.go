@@ -78,7 +78,7 @@ func replayTerms(h *failover.ClientHistory, terms ...[]adminapi.Connection) (run
 		if i > 0 {
 			runs = append(runs, failoverAfter(epoch-1))
 		}
-		runs = h.Annotate(runs)
+		runs = h.Annotate(runs, nil)
 	}
 	return runs
 }
@@ -182,11 +182,11 @@ func TestImpactNeedsTheListsOfBothLeaders(t *testing.T) {
 		Complete:    true,
 		Connections: []adminapi.Connection{connection(101, "id=a"), connection(101, "id=b")},
 	})
-	require.Equal(t, runs, h.Annotate(runs))
+	require.Equal(t, runs, h.Annotate(runs, nil))
 
 	h.Observe(second(195), adminapi.ConnectionChanges{Epoch: 2, Complete: true})
 	h.Observe(second(201), adminapi.ConnectionChanges{Epoch: 3, Complete: true})
-	runs = h.Annotate(runs)
+	runs = h.Annotate(runs, nil)
 	require.Nil(t, runs[0].Clients)
 	require.Zero(t, runs[1].Clients.Connected, "connections that a complete list omits have closed")
 	require.Equal(t, []string{"The client list was 5.00 s old at the fault, so later changes are missing."}, runs[1].Clients.Caveats())
@@ -203,7 +203,7 @@ func TestImpactIsFinalAfterTheReturnWindow(t *testing.T) {
 			Epoch:       2,
 			Connections: []adminapi.Connection{connection(x.at, x.words)},
 		})
-		runs = h.Annotate(runs)
+		runs = h.Annotate(runs, nil)
 	}
 	require.True(t, runs[0].Clients.Final)
 	require.Equal(t, []string{"b|-|not returned|-|-", "a|-|8m20|-|-"}, impactRows(runs[0]))

@@ -20,7 +20,7 @@ func hasApplicationClients(impact *failover.Impact) bool {
 
 // clientSummary returns the totals of the displayed failover, or "" while it is in progress.
 func (v view) clientSummary() string {
-	impact := v.run.Clients
+	impact := v.report.Clients
 	switch {
 	case !v.run.Served():
 		return ""
@@ -37,12 +37,12 @@ func (v view) clientSummary() string {
 func (v view) renderClientPane(w, h int) []string {
 	footer := "enter details"
 	const borderAndHeader = 3
-	shown := min(len(v.run.Clients.Clients), h-borderAndHeader)
-	hidden := v.run.Clients.Connected - shown
+	shown := min(len(v.report.Clients.Clients), h-borderAndHeader)
+	hidden := v.report.Clients.Connected - shown
 	if hidden > 0 {
 		footer = fmt.Sprintf("%d more  %s", hidden, footer)
 	}
-	if slices.ContainsFunc(v.run.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
+	if slices.ContainsFunc(v.report.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
 		footer = "? uncertain match  " + footer
 	}
 	box := component.Box{
@@ -69,7 +69,7 @@ func (v view) clientTable(cursor, w, h int) []string {
 	if w >= risksMinWidth {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
-	for _, c := range v.run.Clients.Clients {
+	for _, c := range v.report.Clients.Clients {
 		table.Rows = append(table.Rows, v.clientRow(c))
 	}
 	return table.Render(v.theme, w, h)
@@ -97,9 +97,9 @@ func (v view) clientRow(c failover.ClientImpact) []string {
 
 // renderClientDetails draws all listed clients, and explains the results of the selected one.
 func (v view) renderClientDetails(cursor int) []string {
-	title := v.theme.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.run.ID)) + "  " + v.clientSummary()
+	title := v.theme.Paint(style.Strong, "clients at "+formatTime(v.run.Outage.Start, v.snap.At)) + "  " + v.clientSummary()
 	box := component.Box{Title: title, Focus: true, Footer: v.theme.Paint(style.Dim, "←→ other outages  esc back")}
-	impact := v.run.Clients
+	impact := v.report.Clients
 	if impact == nil {
 		return box.Render(v.theme, nil, v.W, v.H)
 	}
@@ -112,7 +112,7 @@ func (v view) renderClientDetails(cursor int) []string {
 	}
 
 	cursor = min(cursor, len(impact.Clients)-1)
-	for _, fact := range explainClient(impact.Clients[cursor], v.run) {
+	for _, fact := range explainClient(impact.Clients[cursor], v.run.Run) {
 		const labelWidth = 13
 		label := "  " + v.theme.Paint(style.Dim, component.Pad(fact.label, labelWidth))
 		text := component.Cut(fact.text, 2*v.W, v.theme.Glyphs.Ellipsis)

@@ -1,5 +1,5 @@
 // Package failovers implements the screen that lists the outages and leader changes. If the election of the selected
-// outage is known, it shows the phases and their durations, the impact on each client, the candidates, the message
+// outage is known, it shows the phases, the impact on each client, the candidates, the message
 // counts and a comparison with other failovers.
 package failovers
 
@@ -34,7 +34,7 @@ var Screen = page.Screen{
 var Explanation = dialog.Explanation{
 	Title: "failovers",
 	Text: "This view lists the outages and leader changes that the nodes have recorded, also before the console started. " +
-		"It shows the phases of the selected election if they are known. " +
+		"It shows the phases of the selected election if they are known. All times count from the start of the outage. " +
 		"Press A to replay the last failover in slow motion.",
 	Terms: []string{"outage", "suspected", "sealed", "elected", "promoted", "in doubt"},
 }
@@ -42,7 +42,7 @@ var Explanation = dialog.Explanation{
 var impactExplanation = dialog.Explanation{
 	Title: "client impact",
 	Text: "This view lists the clients that were connected before the failover. " +
-		"The time to reconnect is measured from the start of the failover. " +
+		"The time to reconnect is measured from the start of the outage. " +
 		"A question mark means that the client has no stable ID, so the match is uncertain.",
 	Terms: []string{"in doubt", "redelivered"},
 }
@@ -80,7 +80,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	hasElection := p.ctx.Snap != nil && p.selectedRun(p.ctx.Snap) != nil
+	hasElection := p.ctx.Snap != nil && p.selectedElection(p.ctx.Snap) != nil
 	return keymap.Map{{
 		Keys:     []string{"tab"},
 		Label:    "phases",
@@ -96,7 +96,7 @@ func (p *Page) State() page.State {
 	if p.inElection || p.showClients { // in the list, up and down select an outage
 		state.Sideways = "outage"
 	}
-	r := p.selectedRun(p.ctx.Snap)
+	r := p.selectedElection(p.ctx.Snap)
 	switch {
 	case r != nil && p.showClients:
 		state.Title = "client impact"
@@ -110,7 +110,7 @@ func (p *Page) State() page.State {
 
 // moveCursor moves in the pane that has the focus. Left and right select an older or a newer outage.
 func (p *Page) moveCursor(move page.MoveMsg) {
-	r := p.selectedRun(p.ctx.Snap)
+	r := p.selectedElection(p.ctx.Snap)
 	switch {
 	case move == page.Left:
 		p.moveSelection(page.Down)
@@ -171,12 +171,12 @@ func (p *Page) selectedIndex(s *data.Snapshot) int {
 	return nearest
 }
 
-// selectedRun returns the election of the selected outage, or nil if none is known.
-func (p *Page) selectedRun(s *data.Snapshot) *failover.Run {
+// selectedElection returns the election of the selected outage, or nil if none is known.
+func (p *Page) selectedElection(s *data.Snapshot) *failover.Election {
 	if len(s.Outages) == 0 {
 		return nil
 	}
-	return s.Outages[p.selectedIndex(s)].FindRun(s.Failovers)
+	return s.Outages[p.selectedIndex(s)].FindElection(s.Failovers)
 }
 
 // selectedReport returns the selected outage and its election as plain text.
@@ -187,7 +187,7 @@ func (p *Page) selectedReport() (description, text string) {
 		return "", ""
 	}
 	text = runreport.OutagesText(runreport.NewOutages(s.Outages[i:i+1], s.At))
-	r := p.selectedRun(s)
+	r := p.selectedElection(s)
 	if r != nil {
 		text += "\n" + report.NewFailover(*r, s.Events).Text()
 	}

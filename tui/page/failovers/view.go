@@ -1,7 +1,6 @@
 package failovers
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ func (p *Page) render(f page.Frame) []string {
 	if selected < 0 {
 		return p.renderNoOutages(f)
 	}
-	run := p.selectedRun(f.Snap)
+	run := p.selectedElection(f.Snap)
 	if run == nil {
 		return renderList(f, selected, true)
 	}
@@ -52,10 +51,10 @@ func (v view) renderElection() []string {
 	if v.H < minPaneHeight {
 		return nil
 	}
-	if hasApplicationClients(v.run.Clients) && v.H >= minHeightForClientPane {
+	if hasApplicationClients(v.report.Clients) && v.H >= minHeightForClientPane {
 		return v.renderWithClients()
 	}
-	out := v.renderPhases(v.W, min(phasesHeight, v.H))
+	out := v.renderPhases(v.W, min(ChartHeight, v.H))
 	return append(out, v.renderBelowPhases(v.H-len(out))...)
 }
 
@@ -77,11 +76,11 @@ func (p *Page) renderNoOutages(f page.Frame) []string {
 	return box.Render(f.Theme, lines, f.W, min(f.H, len(lines)+2))
 }
 
-// phasesHeight is the height of the pane with the waterfall chart.
-const phasesHeight = 9
+// ChartHeight is the height of the pane with the waterfall chart.
+const ChartHeight = 7
 
 // minHeightForClientPane is the minimum height below the list for a pane of clients below the phases.
-const minHeightForClientPane = 14
+const minHeightForClientPane = ChartHeight + 5
 
 // tallHeight is the minimum height below the list for the full set of panes.
 const tallHeight = 30
@@ -90,9 +89,9 @@ const tallHeight = 30
 // of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
-	phases := v.renderPhases(v.W, phasesHeight)
+	phases := v.renderPhases(v.W, ChartHeight)
 	rowsLeft := v.H - len(phases)
-	clients := v.run.Clients.Clients
+	clients := v.report.Clients.Clients
 	if v.H < tallHeight {
 		paneHeight := countBeforeLoadClients(clients) + borderAndHeader
 		return append(phases, v.renderClientsAndReasons(paneHeight, rowsLeft)...)
@@ -187,7 +186,7 @@ func (v view) renderReasonsAndTimeline(h int) []string {
 }
 
 // Chart draws the phases of a failover for use on another screen.
-func Chart(f page.Frame, r failover.Run, w, h int) []string {
+func Chart(f page.Frame, r failover.Election, w, h int) []string {
 	return view{
 		Frame:    f,
 		theme:    f.Theme,
@@ -205,34 +204,23 @@ type view struct {
 	focus    bool
 	theme    style.Theme
 	snap     *data.Snapshot
-	run      failover.Run
+	run      failover.Election
 	report   runreport.Failover
 	scroll   *viewport.Model // nil in an embedded chart
 }
 
-// renderPhases draws the pane with the waterfall chart and the outcome of the failover. The outcome is in
-// the top border if it fits. If the clients have no pane of their own, the footer summarizes them.
+// renderPhases draws the pane with the waterfall chart. The top border names the outage and, if it fits, the
+// change of leader. If the clients have no pane of their own, the footer summarizes them.
 func (v view) renderPhases(w, h int) []string {
-	title := v.theme.Paint(style.Strong, fmt.Sprintf("failover #%d", v.run.ID)) + "  " + v.run.Cause
-	at := v.theme.Paint(style.Dim, " at "+v.run.Fault.Format("15:04:05.000"))
-	box := component.Box{Title: title + at, Focus: v.focus}
-
-	outcome := v.report.Outcome
-	if !v.run.Served() {
-		outcome = v.theme.Paint(style.Accent, outcome)
-	}
-	lines := v.waterfallRows(w - 2)
 	const borderCells = 11 // cells of the top border that are not available for the two texts
-	fitsInBorder := component.Width(box.Title)+component.Width(outcome)+borderCells <= w
-	if fitsInBorder {
-		box.Right = outcome
-		lines = append(lines, "")
-	} else {
-		lines = append(lines, " "+outcome)
-	}
-	lines = append(lines, v.leaderChangeLine(w-2))
+	o := v.run.Outage
+	label := o.Label(v.snap.At)
+	title := component.Fit(w-borderCells, o.Cause+": "+label, label)
+	box := component.Box{Title: v.theme.Paint(style.Strong, title), Focus: v.focus}
+	box.Right = component.Fit(w-borderCells-component.Width(title), o.LeaderChange(v.theme.Glyphs.Arrow), "")
+	lines := v.waterfallRows(w - 2)
 
-	hasClientPane := hasApplicationClients(v.run.Clients) && v.H >= minHeightForClientPane
+	hasClientPane := hasApplicationClients(v.report.Clients) && v.H >= minHeightForClientPane
 	summary := v.clientSummary()
 	if summary != "" && !v.embedded && !hasClientPane {
 		box.Footer = v.theme.Paint(style.Dim, "clients: ") + summary
@@ -240,29 +228,10 @@ func (v view) renderPhases(w, h int) []string {
 	return box.Render(v.theme, lines, w, h)
 }
 
-// leaderChangeLine names the old and the new leader and epoch. If w cells suffice, it also says when a
-// follower was in sync again.
-func (v view) leaderChangeLine(w int) string {
-	arrow := v.theme.Glyphs.Arrow
-	from := cmp.Or(v.run.LeaderBefore, "–")
-	to := v.theme.Paint(style.Good, cmp.Or(v.run.LeaderAfter, v.theme.Glyphs.Ellipsis))
-	change := fmt.Sprintf(" %s %s %s   epoch %d", from, arrow, to, v.run.EpochBefore)
-	newEpochKnown := v.run.Epoch != 0
-	if newEpochKnown {
-		change += fmt.Sprintf(" %s %d", arrow, v.run.Epoch)
-	}
-	redundant := ""
-	if v.report.RedundantMS != nil {
-		redundant = "follower in sync after " + textfmt.DurationMillis(*v.report.RedundantMS) + " "
-	}
-	return component.FitSpread(w, [2]string{change, v.theme.Paint(style.Dim, redundant)}, [2]string{change, ""})
-}
-
 // Widths of the text columns of the waterfall chart, in cells.
 const (
-	phaseNameWidth  = 13
-	phaseTookWidth  = 12
-	phaseSinceWidth = 11
+	phaseNameWidth = 13
+	phaseTimeWidth = len("at least 10.0 s")
 )
 
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
@@ -279,13 +248,12 @@ func (v view) waterfallRows(w int) []string {
 			row.endMS = *phase.AtMS
 			row.mark = v.theme.Glyphs.OK
 			row.fill = v.theme.Glyphs.Block
-			row.took = "+" + textfmt.DurationMillis(*phase.DurationMS)
-			row.since = textfmt.DurationMillis(row.endMS)
+			row.elapsed = phase.Elapsed
 		case i == runningPhase:
 			row.endMS = totalMS
 			row.mark = v.theme.Glyphs.Timer
 			row.fill = runningFill(v.theme)
-			row.took = textfmt.DurationMillis(totalMS-startMS) + v.theme.Glyphs.Ellipsis
+			row.elapsed = v.theme.Glyphs.Ellipsis
 		default:
 			lines = append(lines, v.missingPhaseLine(i))
 			continue
@@ -301,9 +269,8 @@ type waterfallRow struct {
 	name           string
 	mark           string  // state symbol
 	fill           string  // symbol of the bar
-	took           string  // duration of the phase
-	since          string  // time from the fault to the end of the phase; empty while it runs
-	startMS, endMS float64 // milliseconds since the fault
+	elapsed        string  // endMS for display
+	startMS, endMS float64 // milliseconds since the start of the outage
 }
 
 // runningFill returns the symbol for the bar of the running phase.
@@ -319,12 +286,10 @@ func runningFill(t style.Theme) string {
 func (v view) waterfallLine(row waterfallRow, totalMS float64, w int) string {
 	const spacing = 6 // the state symbol, the blanks between the columns and the right margin
 	const minBarWidth = 4
-	barWidth := max(minBarWidth, w-phaseNameWidth-phaseTookWidth-phaseSinceWidth-spacing)
+	barWidth := max(minBarWidth, w-phaseNameWidth-phaseTimeWidth-spacing)
 
 	label := v.theme.Paint(style.Accent, row.mark) + " " + component.Pad(row.name, phaseNameWidth)
-	took := component.PadLeft(row.took, phaseTookWidth)
-	since := v.theme.Paint(style.Dim, component.PadLeft(row.since, phaseSinceWidth))
-	line := " " + label + took + since + "  "
+	line := " " + label + component.PadLeft(row.elapsed, phaseTimeWidth) + "  "
 	if row.endMS <= totalMS {
 		line += v.waterfallBar(row.fill, row.startMS/totalMS, row.endMS/totalMS, barWidth)
 	}
@@ -334,7 +299,7 @@ func (v view) waterfallLine(row waterfallRow, totalMS float64, w int) string {
 // missingPhaseLine draws phase i, which has no end time and is not running.
 func (v view) missingPhaseLine(i int) string {
 	name := component.Pad(v.report.Phases[i].Name, phaseNameWidth)
-	missing := component.PadLeft(v.missingPhaseText(i), phaseTookWidth)
+	missing := component.PadLeft(v.missingPhaseText(i), phaseTimeWidth)
 	return v.theme.Paint(style.Dim, " "+v.theme.Glyphs.Pending+" "+name+missing)
 }
 
@@ -347,24 +312,24 @@ func (v view) waterfallBar(fill string, start, end float64, w int) string {
 	return component.Fill("", from) + v.theme.Paint(style.Accent, strings.Repeat(fill, length))
 }
 
-// chartMillis returns the duration that the waterfall chart covers, in milliseconds.
-// For an unfinished failover, it is the time since the fault. The result is at least 1.
+// chartMillis returns the duration that the waterfall chart covers, in milliseconds. The result is at least 1.
+// It includes the first receipt only for a monitored producer, because other producers may have been idle.
 func (v view) chartMillis() float64 {
-	if v.report.TotalMS != nil {
-		return max(1, *v.report.TotalMS)
+	covered := v.run.Outage.Elapsed(v.snap.At)
+	if v.run.Heard {
+		covered = max(covered, v.run.Elapsed(v.run.FirstReceipt))
 	}
-	return max(1, float64(v.snap.At.Sub(v.run.Fault).Milliseconds()))
+	return max(1, textfmt.Millis(covered))
 }
 
 // missingPhaseText returns the text for a phase that has no recorded time.
 func (v view) missingPhaseText(phase int) string {
-	const phaseDetected, phaseFirstReceipt = 0, 4 // indexes in failover.Run.Phases
 	switch {
 	case !v.run.Served() && phase > v.run.Running():
 		return "–"
-	case phase == phaseFirstReceipt:
+	case phase == failover.PhaseFirstReceipt:
 		return "no sends"
-	case phase == phaseDetected && v.run.HasKnownFault():
+	case phase == failover.PhaseSuspected && v.run.HasKnownFault():
 		return "not needed"
 	}
 	return "unknown"
@@ -506,23 +471,20 @@ func (v view) renderReasons(lines []string, w, h int) []string {
 	return box.Render(v.theme, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
-// renderTimeline draws the events around the fault, with their times relative to it.
+// renderTimeline draws the events from the fault until shortly after the outage, with their times since its start.
 func (v view) renderTimeline(w, h int) []string {
 	if h < 3 {
 		return nil
 	}
-	const maxBefore, maxAfter = 100 * time.Millisecond, 15 * time.Second
+	const maxAfter = 15 * time.Second
 	var lines []string
 	for _, e := range v.snap.Events {
-		sinceFault := e.At.Sub(v.run.Fault)
-		if sinceFault < -maxBefore || sinceFault > maxAfter {
+		elapsed := v.run.Elapsed(e.At)
+		isEarlier := elapsed == 0 && e.At.Before(v.run.Fault)
+		if isEarlier || elapsed > v.run.Outage.Elapsed(v.snap.At)+maxAfter {
 			continue
 		}
-		sign := "+"
-		if sinceFault < 0 {
-			sign = "-"
-		}
-		offset := fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(sinceFault.Abs()))
+		offset := textfmt.Duration(elapsed)
 		head := v.theme.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}

@@ -73,9 +73,9 @@ func (v view) renderSide(w, h int) (side []string) {
 	if audienceRows > 0 {
 		side = append(side, v.renderAudience(w, min(audienceRows+borderRows, freeRows()))...)
 	}
-	run, inLesson := v.lessonFailover()
-	if inLesson && freeRows() >= chartRows {
-		side = append(side, failovers.Chart(v.Frame, run, w, chartRows)...)
+	election := v.lessonElection()
+	if election != nil && freeRows() >= failovers.ChartHeight {
+		side = append(side, failovers.Chart(v.Frame, *election, w, failovers.ChartHeight)...)
 	}
 	if freeRows() > borderRows {
 		side = append(side, v.renderStepList(w, min(len(v.l.Steps)+borderRows, freeRows()))...)
@@ -86,18 +86,14 @@ func (v view) renderSide(w, h int) (side []string) {
 	return side
 }
 
-// chartRows is the height of the failover chart.
-const chartRows = 9
-
-// lessonFailover returns the newest failover, and reports whether it began during the lesson.
-// It skips false alarms.
-func (v view) lessonFailover() (failover.Run, bool) {
-	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
-		if r := v.s.Failovers[i]; !r.FalseAlarm() {
-			return r, r.Fault.After(v.l.Begun)
+// lessonElection returns the newest election that began during the lesson, or nil.
+func (v view) lessonElection() *failover.Election {
+	for _, r := range slices.Backward(v.s.Failovers) {
+		if !r.FalseAlarm() && r.Fault.After(v.l.Begun) {
+			return r.FindElection(v.s.Outages)
 		}
 	}
-	return failover.Run{}, false
+	return nil
 }
 
 type view struct {

@@ -135,7 +135,7 @@ func TestWorstProblemIsAlwaysVisible(t *testing.T) {
 }
 
 func TestFailoverIsNamedAfterItHasLeftTheAxis(t *testing.T) {
-	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "kill n3 14m00s ago: 96 ms outage")
+	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "kill n3 14m00s ago: 62 ms outage")
 }
 
 func TestLongNodeIDsStayDistinct(t *testing.T) {
@@ -236,7 +236,7 @@ func TestOverviewHasNoPositionsOrZnodeNumbers(t *testing.T) {
 
 func TestTextDoesNotRepeatTheTimeline(t *testing.T) {
 	view := pagetest.New(t, Screen, "failed-over", 140, 40).View()
-	require.Equal(t, 1, strings.Count(view, "93 ms"), view)
+	require.Equal(t, 1, strings.Count(view, "66 ms"), view)
 	require.NotContains(t, view, "Injected")
 	require.Len(t, strings.Split(view, "\n")[rowOf(view, "^╰")+1:], 4)
 }

@@ -157,19 +157,20 @@ func faultRows(f page.Frame, h int) []string {
 	return rows
 }
 
-// Sizes for the phase chart beside the explanations of a replay, in cells.
-const (
-	chartHeight = 9
-	wideWidth   = 132 // minimum width of the screen
-)
+// wideWidth is the minimum width of the screen for the phase chart beside the explanations of a replay.
+const wideWidth = 132
 
 // replayRows draws the explanations of the phases so far in h rows, with the current phase last. A
 // large terminal also shows the phase chart.
 func replayRows(f page.Frame, h int) []string {
-	run := f.Snap.LastFailover()
+	election := f.Snap.LastElection()
 	textWidth := f.W
-	if textWidth >= wideWidth && h >= chartHeight {
+	if textWidth >= wideWidth && h >= failovers.ChartHeight {
 		textWidth = max(80, f.W/2)
+	}
+	sinceWidth := 9
+	for _, step := range f.Replay {
+		sinceWidth = max(sinceWidth, len(step.Since)+1)
 	}
 	var lines []string
 	for i, step := range f.Replay {
@@ -177,16 +178,16 @@ func replayRows(f page.Frame, h int) []string {
 		if i == len(f.Replay)-1 {
 			role = style.Strong
 		}
-		since := f.Theme.Paint(style.Accent, component.PadLeft(step.Since, 9)) + "  "
+		since := f.Theme.Paint(style.Accent, component.PadLeft(step.Since, sinceWidth)) + "  "
 		lines = append(lines, component.WrapHangingStyled(f.Theme, role, since, step.Text, textWidth-1)...)
 	}
 	lines = lines[max(0, len(lines)-h):]
 	hasRoomForChart := textWidth != f.W
 	beforeFault := len(f.Replay) < 2 // the first step describes the state before the fault
-	if !hasRoomForChart || run == nil || beforeFault {
+	if !hasRoomForChart || election == nil || beforeFault {
 		return lines
 	}
 	chartWidth := f.W - textWidth
-	chart := failovers.Chart(f, *run, chartWidth, chartHeight)
+	chart := failovers.Chart(f, *election, chartWidth, failovers.ChartHeight)
 	return component.JoinHorizontal([]int{textWidth, chartWidth}, lines, chart)
 }
