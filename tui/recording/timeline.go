@@ -287,7 +287,7 @@ func (t *timeline) setMember(p *participant) {
 		m.Sealed = p.sealed
 		m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
 		m.Suspect = 0
-		if p.stage == stageElecting && p.ID != r.LeaderBefore {
+		if p.stage == stageElecting && p.ID != r.LeaderBefore && t.s.ZooKeeperUp() {
 			m.Suspect = r.EpochBefore
 		}
 	}
@@ -383,12 +383,14 @@ func (t *timeline) setLogs() {
 		return
 	}
 	st := &leader.Status
-	if !hasEpochAfter(st, t.run.EpochBefore) { // the leader has committed a first record of unknown size
+	if !hasEpochAfter(st, t.run.EpochBefore) {
 		st.Epochs = append(slices.Clip(st.Epochs), adminapi.EpochStart{Epoch: st.Epoch, Start: st.Positions.Append})
-		st.Positions.Append++
-		st.Positions.Flush = st.Positions.Append
-		st.Positions.Commit = st.Positions.Append
 	}
+	// The leader has committed a first record of unknown size, even if its status precedes that.
+	committed := st.Epochs[len(st.Epochs)-1].Start + 1
+	st.Positions.Append = max(st.Positions.Append, committed)
+	st.Positions.Flush = max(st.Positions.Flush, committed)
+	st.Positions.Commit = max(st.Positions.Commit, committed)
 }
 
 // trimLog ends a node's log in the old epoch, unless the node has reached the new epoch.
@@ -530,6 +532,7 @@ func (t *timeline) followerRecord(leader *participant, n *data.Node) adminapi.Fo
 
 // alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the
 // leader's status is older than the follower's connection, the follower gets the committed log.
+// The follower keeps any further records of the leader that it has reported itself.
 func alignWithLeader(follower *adminapi.Status, leader *participant) {
 	leaderStatus := &leader.Status
 	end := min(leaderStatus.Positions.Commit, leaderStatus.Positions.Append)
@@ -538,6 +541,10 @@ func alignWithLeader(follower *adminapi.Status, leader *participant) {
 		if reported.Node == follower.Node && reported.State == adminapi.StateInSync && polledInThisEpoch {
 			end = min(reported.Received, leaderStatus.Positions.Append)
 		}
+	}
+	epochs := data.EpochStarts(leaderStatus.Epochs)
+	if data.EpochStarts(follower.Epochs).Last() == epochs.Last() {
+		end = max(end, min(follower.Positions.Append, leaderStatus.Positions.Append))
 	}
 	follower.Epochs = leaderStatus.Epochs
 	follower.Positions.Append = end

@@ -1,6 +1,7 @@
 package recording_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -24,10 +25,13 @@ func checkReplay(t *testing.T, frames recording.Frames, r failover.Run) {
 	t.Helper()
 	f := recording.NewPlayback(frames)
 	f.ReplayFailover(r, nil)
+	var previous *data.Snapshot
 	for {
 		s, err := f.Current()
 		require.NoError(t, err)
-		if problem := findContradiction(s, r); problem != "" {
+		problem := cmp.Or(findContradiction(s, r), findShortenedLog(previous, s))
+		previous = s
+		if problem != "" {
 			t.Fatalf("%v after %q: %s\n%s", s.At.Sub(r.Fault), r.Cause, problem, describeFrame(s))
 		}
 		if !s.Playback.Playing {
@@ -46,6 +50,20 @@ func describeFrame(s *data.Snapshot) string {
 		text += ", " + s.Nodes[i].ID + " " + s.Nodes[i].StateText()
 	}
 	return text
+}
+
+// findShortenedLog describes a node that has lost valid records since the previous frame, or returns "".
+func findShortenedLog(previous, s *data.Snapshot) string {
+	if previous == nil {
+		return ""
+	}
+	for i := range s.Nodes {
+		before, n := &previous.Nodes[i], &s.Nodes[i]
+		if n.Log.End < before.Log.ValidEnd {
+			return fmt.Sprintf("the log of %s shrinks from %d to %d", n.ID, before.Log.ValidEnd, n.Log.End)
+		}
+	}
+	return ""
 }
 
 // findContradiction describes two parts of a frame that disagree, or returns "".
@@ -104,7 +122,8 @@ type simulation struct {
 	fault    string // state of the old leader's process after the fault
 	attached bool
 	events   []adminapi.Event
-	arrivals []time.Time // time at which each event reaches the console
+	arrivals []time.Time  // time at which each event reaches the console
+	polledAt [3]time.Time // time of the newest status of each node
 }
 
 // delay returns a random duration between 0 and limit, which is often short.
@@ -192,7 +211,11 @@ func (m *simulation) snapshot(at time.Time) *data.Snapshot {
 	s := tuitest.Healthy()
 	s.At, s.Events = at, nil
 	for i := range s.Nodes {
-		s.Nodes[i] = m.poll(i, at.Add(-m.delay(900*time.Millisecond)))
+		polledAt := at.Add(-m.delay(900 * time.Millisecond))
+		if polledAt.After(m.polledAt[i]) {
+			m.polledAt[i] = polledAt
+		}
+		s.Nodes[i] = m.poll(i, m.polledAt[i])
 	}
 	if at.Add(-m.delay(time.Second)).After(m.run.Elected) {
 		s.Tree = tuitest.FailedOver().Tree
