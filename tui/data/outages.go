@@ -47,6 +47,7 @@ func (l *outageList) update(s *Snapshot, ended []failover.Outage, next *failover
 	if s.Launched {
 		failover.NameFaults(list, s.Failovers)
 	}
+	failover.NoteZooKeeperWaits(list, s.Failovers)
 	if !slices.Equal(list, l.shared) {
 		l.shared = list
 	}

@@ -33,7 +33,7 @@ func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	if !hasOutage {
 		e = new(r.SinceFault())
 	}
-	timed := slices.Concat(faultSteps(e), actionSteps(s, e), phaseSteps(s, e))
+	timed := slices.Concat(faultSteps(e), actionSteps(s, e), phaseSteps(s, e), zooKeeperSteps(s, e))
 	slices.SortStableFunc(timed, func(a, b timedStep) int { return cmp.Compare(a.elapsed, b.elapsed) })
 
 	steps := []page.ReplayStep{leaderStep(r.LeaderBefore, r.EpochBefore)}
@@ -74,6 +74,19 @@ func actionSteps(s *data.Snapshot, e *failover.Election) (steps []timedStep) {
 		}
 	}
 	return steps
+}
+
+// zooKeeperSteps explains a wait for ZooKeeper, both while it lasts and afterwards.
+func zooKeeperSteps(s *data.Snapshot, e *failover.Election) []timedStep {
+	switch {
+	case !e.WaitedForZooKeeper():
+		return nil
+	case !e.ZooKeeperBack.After(s.At):
+		return []timedStep{newStep(e.Elapsed(e.ZooKeeperBack), "The election waited for ZooKeeper until now.")}
+	case !e.Detected.IsZero() && !s.ZooKeeperUp():
+		return []timedStep{newStep(e.Elapsed(s.At), "The election waits for ZooKeeper.")}
+	}
+	return nil
 }
 
 // phaseSteps explains the phases that have ended.

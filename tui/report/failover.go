@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -22,6 +23,10 @@ func NewFailover(e failover.Election, events []adminapi.Event) runreport.Failove
 	f.Candidates, f.Rule = data.Ballots(runEvents, run.Epoch)
 	for i := range f.Phases {
 		f.Phases[i].Why = explainPhase(run, i, runEvents, f)
+	}
+	delayed := slices.IndexFunc(e.PhaseEnds(), e.ZooKeeperBack.Before)
+	if e.WaitedForZooKeeper() && delayed >= 0 {
+		f.Phases[delayed].Why = "This phase waited for ZooKeeper. " + f.Phases[delayed].Why
 	}
 	return f
 }

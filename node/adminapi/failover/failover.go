@@ -32,6 +32,10 @@ type Run struct {
 	FirstReceipt time.Time // when the new leader confirmed the first send
 	Repaired     time.Time // when a node or a link was first restored during the failover; zero if never
 
+	// ZooKeeperBack is the last time before Elected at which a node reached ZooKeeper after waiting for it.
+	// It can precede the outage; see [Election.WaitedForZooKeeper].
+	ZooKeeperBack time.Time `json:",omitzero"`
+
 	Alarm   bool // true if the failover was inferred from node events, or the leader has survived the fault
 	Planned bool // leadership was transferred, so there is no suspicion phase
 	// Heard is true if FirstReceipt was measured by a monitored producer. Otherwise FirstReceipt
@@ -136,6 +140,9 @@ type Tracker struct {
 	runs       []Run  // failovers, oldest first; only the last one can be in progress
 	begun      int    // total number of failovers seen
 	cachedRuns []Run  // cached result of Runs; nil after a change
+
+	needsZooKeeper map[string]time.Time // by node: since when it has needed a response from ZooKeeper
+	zooKeeperBack  time.Time            // newest value for Run.ZooKeeperBack
 }
 
 // Leader returns the last leader that served clients, and its epoch.
@@ -224,6 +231,7 @@ func (t *Tracker) Dismiss(at time.Time) {
 func (t *Tracker) Observe(e adminapi.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.observeZooKeeper(e)
 	switch e.Kind {
 	case adminapi.KindSuspected:
 		t.cachedRuns = nil
@@ -323,12 +331,13 @@ func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 	}
 	t.begun++
 	t.runs = append(t.runs, Run{
-		ID:           t.begun,
-		Action:       action,
-		Cause:        cause,
-		Fault:        at,
-		LeaderBefore: t.leader,
-		EpochBefore:  t.epoch,
+		ID:            t.begun,
+		Action:        action,
+		Cause:         cause,
+		Fault:         at,
+		LeaderBefore:  t.leader,
+		EpochBefore:   t.epoch,
+		ZooKeeperBack: t.zooKeeperBack,
 	})
 	return t.lastRun()
 }

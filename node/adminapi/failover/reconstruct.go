@@ -9,7 +9,8 @@ func IsRelevant(e adminapi.Event) bool {
 	switch e.Kind {
 	case adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing,
 		adminapi.KindSealed, adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing,
-		adminapi.KindFirstReceipt, adminapi.KindInSync:
+		adminapi.KindFirstReceipt, adminapi.KindInSync,
+		adminapi.KindRecovered, adminapi.KindZKLost, adminapi.KindZKConnected:
 		return true
 	}
 	return false
