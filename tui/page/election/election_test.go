@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	rules "baton/repl/election"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 
@@ -47,7 +48,7 @@ func TestPaneAnswersItsTitleFirst(t *testing.T) {
 	}
 }
 
-func TestTieNamesOnlyTheDecidingRule(t *testing.T) {
+func TestTieNamesTheDecidingRuleOnce(t *testing.T) {
 	for _, rule := range []string{"join_order", "weight", "transfer"} {
 		d := pagetest.New(t, Screen, "two-failovers", 200, 55)
 		for _, e := range d.Context.Snap.Events {
@@ -55,7 +56,9 @@ func TestTieNamesOnlyTheDecidingRule(t *testing.T) {
 				e.Fields["rule"] = rule
 			}
 		}
-		assert.Contains(t, d.View(), "The logs were equal, so", rule)
+		assert.Equal(t, 1, strings.Count(d.View(), rules.Rule(rule).Explain()), rule)
+		assert.NotContains(t, d.View(), "logs were equal", rule)
+		assert.NotContains(t, d.View(), "rule:", rule)
 		assert.NotContains(t, d.View(), "newest log", rule)
 	}
 }

@@ -435,10 +435,14 @@ func (v view) renderDecision(members []row, w, h int) []string {
 			lines = append(lines, component.Paragraph(v.theme, style.Warn, "  ", note, w-5)...)
 		}
 	}
-	if rule != "" {
+	if rule != "" && !v.explainsWinner(v.snap.LeaderNode()) {
 		lines = append(lines, "", "  "+v.theme.Paint(style.Accent, page.RuleLabel(rule)))
 	}
-	lines = append(lines, component.Paragraph(v.theme, style.Dim, "  ", v.explainRule(rule), w-5)...)
+	lostData := func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }
+	if slices.ContainsFunc(v.snap.Tree.View.Members, lostData) {
+		const note = "A node lost data. It rejects candidates behind its former log position."
+		lines = append(lines, component.Paragraph(v.theme, style.Dim, "  ", note, w-5)...)
+	}
 	return box.Render(v.theme, lines, w, h)
 }
 
@@ -491,25 +495,6 @@ func (v view) renderActiveMQRules(w, h int) []string {
 		Footer: v.theme.Paint(style.Dim, "v raw znode"),
 	}
 	return box.Render(v.theme, lines, w, h)
-}
-
-// explainRule says why the winner of the last election was chosen.
-func (v view) explainRule(rule rules.Rule) string {
-	lostData := func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }
-	if slices.ContainsFunc(v.snap.Tree.View.Members, lostData) {
-		return "A node lost data. It rejects candidates behind its former log position."
-	}
-	switch rule {
-	case rules.RuleJoinOrder:
-		return "The logs were equal, so the node that joined first won."
-	case rules.RuleReachable:
-		return "The logs were equal, so the node that more nodes can reach won."
-	case rules.RuleWeight:
-		return "The logs were equal, so the node with the highest weight won."
-	case rules.RuleTransfer:
-		return "The logs were equal, so the target of the transfer won."
-	}
-	return "The newest log in a quorum has every committed record."
 }
 
 // renderZnode draws the znode of the selected member as JSON.
