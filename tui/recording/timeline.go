@@ -403,6 +403,11 @@ func (t *timeline) trimLog(p *participant) {
 		endLogAt(st, p.oldEpochEnd, oldEpoch) // the log did not grow after the fault
 		return
 	}
+	if t.begun && p.Log.Epochs.Before(p.Log.End) == oldEpoch {
+		// Derive has extended an old status from other reports. It cannot repeat that after a change of role.
+		st.Positions.Append = max(st.Positions.Append, p.Log.End)
+		st.Positions.Flush = max(st.Positions.Flush, p.Log.Flushed)
+	}
 	firstNewerEpoch := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
 	if firstNewerEpoch >= 0 && !t.run.Served() {
 		// The polled status shows an epoch that has not started yet at this point of the timeline.

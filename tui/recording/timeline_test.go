@@ -273,3 +273,23 @@ func TestReplayOfRecordedFailoversIsConsistent(t *testing.T) {
 		})
 	}
 }
+
+// In this run, some elections wait for a restart, so the votes show the ends of the logs only much later.
+func TestReplayOfALongOutageKeepsTheLogs(t *testing.T) {
+	rec, err := recording.Read("../testdata/random-faults.recording")
+	require.NoError(t, err)
+	last, err := rec.Last()
+	require.NoError(t, err)
+	for _, r := range last.Failovers {
+		f := recording.NewPlayback(rec)
+		f.ReplayFailover(r, last.Outages)
+		var previous *data.Snapshot
+		for previous == nil || previous.Playback.Playing {
+			s, err := f.Current()
+			require.NoError(t, err)
+			require.Empty(t, findShortenedLog(previous, s), r.Cause)
+			previous = s
+			f.Advance(40 * time.Millisecond)
+		}
+	}
+}
