@@ -65,7 +65,9 @@ func (p *poller) runLogs(ctx context.Context) {
 		if errors.Is(err, adminapi.ErrDenied) {
 			deniedProcessStart = &n.Status.StartedAt
 		}
-		s.addRemoteLogs(n.ID, lines)
+		if !p.isDuplicate() {
+			s.addRemoteLogs(n.ID, lines)
+		}
 	})
 }
 

@@ -21,6 +21,7 @@ type poller struct {
 	reconnect chan struct{} // signals that the event stream must reconnect
 	stop      func()        // ends the poller's goroutines
 	addedAt   time.Time
+	pinned    bool          // see Endpoint.Pinned
 	leads     chan struct{} // signals that the node has returned the status of a leader
 	responded chan struct{} // signals that the node has returned a status
 
@@ -41,8 +42,9 @@ type poller struct {
 	confirm Steady // replaces Sends.ConfirmMS of the status
 	commit  Commit
 
-	acknowledged Acknowledgement
-	roundTrips   map[string]lowestPerSecond // by follower; replaces RTTMillis of the status
+	respondingSince time.Time // first response since the last error
+	acknowledged    Acknowledgement
+	roundTrips      map[string]lowestPerSecond // by follower; replaces RTTMillis of the status
 }
 
 // sample holds the counters of one status response.
@@ -61,6 +63,7 @@ func newPoller(s *Source, e Endpoint) *poller {
 		id:        component.Clean(id),
 		reconnect: make(chan struct{}, 1),
 		addedAt:   s.cfg.Now(),
+		pinned:    e.Pinned,
 		client:    adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
 		responded: make(chan struct{}, 1),
 		leads:     make(chan struct{}, 1),
@@ -117,6 +120,9 @@ func (p *poller) runEvents(ctx context.Context) {
 	}
 	s := p.source
 	p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, func(e adminapi.Event) {
+		if p.isDuplicate() {
+			return
+		}
 		e.At = e.At.Add(-s.outages.ClockOffset(e.Node)).Local()
 		s.recordEvent(e)
 	})
@@ -214,6 +220,9 @@ func (p *poller) steadyRoundTrips(st *adminapi.Status, now time.Time) {
 
 // storeStatus makes st the node's current status and clears the last error. The caller must hold Source.mu.
 func (p *poller) storeStatus(st *adminapi.Status, now time.Time) {
+	if p.seenAt.IsZero() || p.err != "" {
+		p.respondingSince = now
+	}
 	p.status = *st
 	p.seenAt = now
 	p.err = ""
@@ -241,6 +250,23 @@ func (p *poller) appendSample(st *adminapi.Status) {
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow {
 		p.samples = p.samples[1:]
 	}
+}
+
+// hasNodeID reports whether the ID of the node is known. Until then, p.id is the address. The caller must hold Source.mu.
+func (p *poller) hasNodeID() bool { return !p.seenAt.IsZero() || p.id != p.client.Address }
+
+// isDuplicate reports whether the same process has been responding for longer at another address. The poller of
+// that address records the events and logs.
+func (p *poller) isDuplicate() bool {
+	p.source.mu.Lock()
+	defer p.source.mu.Unlock()
+	for _, other := range p.source.mu.pollers {
+		sameProcess := other.id == p.id && other.status.StartedAt.Equal(p.status.StartedAt)
+		if sameProcess && other.err == "" && other.respondingSince.Before(p.respondingSince) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastActive returns when the node last responded, or else when the poller was added. The caller must

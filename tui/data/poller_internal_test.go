@@ -160,3 +160,39 @@ func TestRatesIgnoreTheRecordsThatANewLeaderApplies(t *testing.T) {
 		}
 	}
 }
+
+func nodeIDs(s *Snapshot) (ids []string) {
+	for i := range s.Nodes {
+		ids = append(ids, s.Nodes[i].ID)
+	}
+	return ids
+}
+
+func TestPinnedAddressIsPolledButNotListedAsANode(t *testing.T) {
+	d := newSimulatedRun(t)
+	members := []string{"n1", "n2", "n3"}
+	d.source.mu.tree.Registered = members
+	for _, e := range []Endpoint{{Admin: "tunnel:1", Pinned: true}, {ID: "removed", Admin: "tunnel:2", Pinned: true}} {
+		p := newPoller(d.source, e)
+		p.stop = func() { t.Errorf("%s is no longer polled", e.Admin) }
+		d.source.mu.pollers[e.Admin] = p
+	}
+	d.now = d.now.Add(time.Minute)
+	for _, treeError := range []string{"", "no node responds"} {
+		d.source.mu.tree.Error = treeError
+		d.source.removeFormerNodes()
+		require.Equal(t, members, nodeIDs(d.source.Snapshot()))
+	}
+}
+
+func TestLeaderNamesTheMembersWithoutZooKeeper(t *testing.T) {
+	d := newSimulatedRun(t)
+	d.source.mu.pollers = map[string]*poller{"n1:1": d.peers[0]}
+	d.peers[0].recordStatus(adminapi.Status{
+		Node:      "n1",
+		Role:      adminapi.RoleLeader,
+		Quorum:    adminapi.Quorum{Replicas: 3, OK: true, Missing: []string{"n3"}},
+		Followers: []adminapi.Follower{{Node: "n2"}},
+	})
+	require.Equal(t, []string{"n1", "n2", "n3"}, nodeIDs(d.source.Snapshot()))
+}

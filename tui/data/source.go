@@ -66,7 +66,11 @@ type Watcher interface {
 }
 
 // Endpoint is the admin API address of a node. If ID is empty, it is taken from the node's status.
-type Endpoint struct{ ID, Admin string }
+type Endpoint struct {
+	ID, Admin string
+	// Pinned means that the address is polled even while no member responds there. It may be a tunnel to a node that is down.
+	Pinned bool
+}
 
 // Config configures a [Source].
 type Config struct {
@@ -264,45 +268,47 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	}
 }
 
-// removeFormerNodes stops polling each address that does not respond and is no longer in use,
-// because its node has left the cluster or has moved to another address. A member that is only down
-// is kept.
+// removeFormerNodes stops polling each unused address that is not pinned.
 func (s *Source) removeFormerNodes() {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-
-	members := s.memberIDs(now)
-	membersFromZooKeeper := s.mu.tree.Error == "" && len(s.mu.tree.Registered) > 0
 	for address, p := range s.mu.pollers {
-		announced := slices.ContainsFunc(s.mu.tree.Members, func(m Member) bool { return m.Admin == address })
-		if announced || now.Sub(p.lastActive()) <= s.cfg.UnknownAfter {
-			continue
-		}
-		// Without ZooKeeper, an address that has never responded may belong to any member.
-		hasNodeID := p.id != address // the address stands in for an unknown ID
-		identified := !p.seenAt.IsZero() || hasNodeID || membersFromZooKeeper
-		hasLeftCluster := identified && len(members) > 0 && !slices.Contains(members, p.id)
-		if hasLeftCluster || s.hasNewerAddress(p) {
+		if !p.pinned && s.isUnused(p, now) {
 			p.stop()
 			delete(s.mu.pollers, address)
 		}
 	}
 }
 
-// hasNewerAddress reports whether another poller of the same node was active more recently than p.
+// isUnused reports whether the address of p does not respond, and its node has left the cluster or has moved to
+// another address. It returns false for a member that is only down. The caller must hold s.mu.
+func (s *Source) isUnused(p *poller, now time.Time) bool {
+	announced := slices.ContainsFunc(s.mu.tree.Members, func(m Member) bool { return m.Admin == p.client.Address })
+	if announced || now.Sub(p.lastActive()) <= s.cfg.UnknownAfter {
+		return false
+	}
+	members := s.memberIDs(now)
+	// Without ZooKeeper, an address that has never responded may belong to any member.
+	membersFromZooKeeper := s.mu.tree.Error == "" && len(s.mu.tree.Registered) > 0
+	identified := p.hasNodeID() || membersFromZooKeeper
+	hasLeftCluster := identified && len(members) > 0 && !slices.Contains(members, p.id)
+	return hasLeftCluster || s.hasNewerAddress(p)
+}
+
+// hasNewerAddress reports whether another poller of the same node has responded since p was last active.
 // The caller must hold s.mu.
 func (s *Source) hasNewerAddress(p *poller) bool {
 	for _, other := range s.mu.pollers {
-		if other.id == p.id && other.lastActive().After(p.lastActive()) {
+		if other.id == p.id && other.seenAt.After(p.lastActive()) {
 			return true
 		}
 	}
 	return false
 }
 
-// memberIDs returns the members according to ZooKeeper, or else according to a leader with a quorum.
-// It returns nil if they are unknown. The caller must hold s.mu.
+// memberIDs returns the members according to ZooKeeper, or else according to a leader with a quorum, or else as
+// ZooKeeper has last listed them. It returns nil if they are unknown. The caller must hold s.mu.
 func (s *Source) memberIDs(now time.Time) []string {
 	if t := &s.mu.tree; t.Error == "" && len(t.Registered) > 0 {
 		return t.Registered
@@ -322,7 +328,7 @@ func (s *Source) memberIDs(now time.Time) []string {
 			return ids
 		}
 	}
-	return nil
+	return s.mu.tree.Registered
 }
 
 // runTree polls the ZooKeeper tree until ctx is done, and starts a poller for each node in it.

@@ -30,7 +30,6 @@ func (s *Source) Snapshot() *Snapshot {
 	}
 	snap.Failovers = s.shareRuns(sanitizeRuns(snap.Failovers))
 	snap.CompareChains()
-	snap.addUnseenNodes()
 	snap.applyCatchUpLimits()
 	snap.forecasts = &s.forecasts
 	snap.Derive()
@@ -90,10 +89,18 @@ func (s *Source) collectState(snap *Snapshot) {
 	}
 }
 
-// collectNodesLocked adds the state of each polled node to snap, sorted by ID. The caller must hold s.mu.
+// collectNodesLocked adds the polled nodes, the other members and the launched nodes to snap, sorted by ID. An address
+// that has never responded counts as a node only while the members are unknown. The caller must hold s.mu.
 func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
+	members := s.memberIDs(now)
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
+		if !p.hasNodeID() && len(members) > 0 {
+			continue
+		}
+		if p.pinned && s.isUnused(p, now) {
+			continue
+		}
 		if old := newest[p.id]; old == nil || p.seenAt.After(old.seenAt) {
 			newest[p.id] = p // if a node changed address, use the latest response
 		}
@@ -103,6 +110,7 @@ func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
 		n.Producers = s.countProducersLocked(&n.Status)
 		snap.Nodes = append(snap.Nodes, n)
 	}
+	snap.addUnseenNodes(members)
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
@@ -177,15 +185,14 @@ func (s *Snapshot) applyCatchUpLimits() {
 	}
 }
 
-// addUnseenNodes adds the nodes that are registered in ZooKeeper or were launched, but have never
-// responded.
-func (s *Snapshot) addUnseenNodes() {
+// addUnseenNodes adds the members and the launched nodes that have never responded.
+func (s *Snapshot) addUnseenNodes(members []string) {
 	add := func(id string) {
 		if id != "" && s.NodeByID(id) == nil {
 			s.Nodes = append(s.Nodes, Node{ID: id, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1})
 		}
 	}
-	for _, id := range s.Tree.Registered {
+	for _, id := range members {
 		add(id)
 	}
 	for _, p := range s.Processes {
@@ -193,7 +200,6 @@ func (s *Snapshot) addUnseenNodes() {
 			add(p.Name)
 		}
 	}
-	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // extendHistory gives a derived snapshot the history of the previous one, with a sample of its own, and the

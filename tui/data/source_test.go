@@ -516,3 +516,15 @@ func TestConfigValidation(t *testing.T) {
 		require.ErrorIs(t, err, data.ErrConfig)
 	}
 }
+
+func TestNodeWithTwoAddressesReportsEachEventOnce(t *testing.T) {
+	n := newNode(t, "n1", adminapi.RoleLeader, 7)
+	tunnel := httptest.NewServer(n.Config.Handler)
+	t.Cleanup(tunnel.Close)
+	_, wait := watch(t, data.Config{Nodes: []data.Endpoint{{Admin: n.address()}, {Admin: tunnel.Listener.Addr().String()}}})
+	for count := 1; count <= 3; count++ {
+		n.emit(adminapi.KindInSync, "in sync", 7)
+		s := wait("the event", func(s *data.Snapshot) bool { return len(s.Events) >= count })
+		require.Len(t, s.Events, count)
+	}
+}

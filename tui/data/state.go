@@ -87,6 +87,9 @@ func (n *Node) Detail() string {
 		return "drill"
 	}
 	knownOnlyFromPeers := n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown)
+	if knownOnlyFromPeers && n.Admin == "" {
+		return string(adminapi.NodeUnreachable)
+	}
 	if knownOnlyFromPeers {
 		return string(cmp.Or(n.Failure, adminapi.NodeSlow))
 	}

@@ -120,7 +120,7 @@ func TestAcknowledgementOutlivesTheLeadership(t *testing.T) {
 	s, err := New(Config{Nodes: []Endpoint{{Admin: "a"}}})
 	require.NoError(t, err)
 	for _, id := range []string{"n1", "n2"} {
-		s.mu.pollers[id] = newPoller(s, Endpoint{ID: id, Admin: id})
+		s.mu.pollers[id] = newPoller(s, Endpoint{ID: id, Admin: id + ":1"})
 	}
 	report := func(role string, epoch uint64, followers ...adminapi.Follower) {
 		s.mu.pollers["n1"].recordStatus(adminapi.Status{Node: "n1", Role: role, Epoch: epoch, Followers: followers})

@@ -176,6 +176,8 @@ func (c *caption) noteOf(n *data.Node) string {
 		return "killed on request; starts again by itself"
 	case n.State == data.StateStarting && n.Failure == adminapi.NodePortClosed:
 		return ""
+	case n.Fresh != data.Fresh && n.State.Follows(): // its problem has the error
+		return ""
 	case n.Fresh != data.Fresh:
 		return n.Error
 	case n.State == data.StateStaleLeader && n.Status.Sync == quorum.LocalDisk.String():

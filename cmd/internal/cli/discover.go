@@ -221,6 +221,14 @@ func (t *Target) hasSettings() bool {
 // neither ZooKeeper nor the cache.
 func (t *Target) endpointsOnly() bool { return len(t.Endpoints) > 0 && !t.hasSettings() }
 
+// NamedEndpoints returns the addresses that the user has given with --endpoints. It returns nil for those of a context.
+func (t *Target) NamedEndpoints() []string {
+	if t.endpointsOnly() {
+		return t.Endpoints
+	}
+	return nil
+}
+
 // PrefersNodes reports whether discovery asks the nodes before ZooKeeper. This is the case for
 // --endpoints. It is also the case for a context and for --config, unless the command line has
 // --zk-password-file, or other settings override the file's ZooKeeper location.

@@ -195,11 +195,11 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 			f.member = n.Status
 		}
 	}
-	nodes = consoleEndpoints(discovered)
+	nodes = consoleEndpoints(discovered, f.NamedEndpoints())
 
 	// Use the election state that the nodes serve, if the flags prefer it.
 	if len(nodes) > 0 && f.PrefersNodes() && !discovered.FromZooKeeper {
-		f.useServedState(discovered)
+		f.useServedState(nodes)
 		return nodes, nil
 	}
 
@@ -251,48 +251,37 @@ func nameWithoutContext(path string, member *adminapi.Status) string {
 	return escape.Text(prefix + "-" + strings.ToLower(id))
 }
 
-// consoleEndpoints returns the addresses of the discovered nodes, including those that do not respond.
-func consoleEndpoints(discovered cli.Cluster) (nodes []data.Endpoint) {
-	absentMembers := slices.DeleteFunc(slices.Clone(discovered.Absent), func(n cli.Node) bool {
-		return n.Member.Data.Node == n.Member.Data.Admin
-	})
-	for _, n := range slices.Concat(discovered.Nodes, absentMembers) {
+// consoleEndpoints returns the given addresses as pinned endpoints, followed by the other addresses of the discovered
+// nodes. It includes those that do not respond.
+func consoleEndpoints(discovered cli.Cluster, pinned []string) (nodes []data.Endpoint) {
+	for _, address := range pinned {
+		nodes = append(nodes, data.Endpoint{Admin: address, Pinned: true})
+	}
+	for _, n := range slices.Concat(discovered.Nodes, discovered.Absent) {
 		m := n.Member.Data
 		if m.Admin == "" || errors.Is(n.Err, cli.ErrWrongNode) {
 			continue
 		}
-		endpoint := data.Endpoint{ID: m.Node, Admin: m.Admin}
 		if m.Node == m.Admin { // the node's ID is not known yet
-			endpoint.ID = ""
+			m.Node = ""
 		}
-		nodes = append(nodes, endpoint)
+		i := slices.Index(pinned, m.Admin)
+		if i < 0 {
+			nodes = append(nodes, data.Endpoint{ID: m.Node, Admin: m.Admin})
+		} else {
+			nodes[i].ID = m.Node
+		}
 	}
 	return nodes
 }
 
-// useServedState makes the console read the election state from the nodes. It sets no reader if
-// --endpoints reaches no node or only some members. The console then derives the state from the
-// statuses. It also sets f.Path to the path that the nodes report.
-func (f *attachFlags) useServedState(discovered cli.Cluster) {
-	if len(f.Endpoints) > 0 {
-		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
-	}
+// useServedState makes the console read the election state from the nodes. It also sets f.Path, which the console
+// shows as the cluster's name, to the path that the nodes report.
+func (f *attachFlags) useServedState(nodes []data.Endpoint) {
+	f.Path = cmp.Or(f.member.ZooKeeper.Path, strings.Join(f.Endpoints, ","), f.Path)
 	var addresses []string
-	for _, n := range discovered.Nodes {
-		if n.Err == nil {
-			f.Path = cmp.Or(n.Status.ZooKeeper.Path, f.Path)
-		}
-		if !errors.Is(n.Err, cli.ErrWrongNode) {
-			addresses = append(addresses, n.Member.Data.Admin)
-		}
-	}
-
-	if len(f.Endpoints) > 0 && discovered.WithoutZooKeeper {
-		reachesNoNode := len(discovered.RespondingAddresses()) == 0
-		reachesOnlySomeMembers := discovered.Snapshot.Connected // see cli.Cluster.WithoutZooKeeper
-		if reachesNoNode || reachesOnlySomeMembers {
-			return
-		}
+	for _, n := range nodes {
+		addresses = append(addresses, n.Admin)
 	}
 	f.served = servedTree(f.Target, addresses)
 }

@@ -36,11 +36,18 @@ func TestAttachAddsPeersOfEndpoints(t *testing.T) {
 	nodes, err := f.selectCluster(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []data.Endpoint{
-		{ID: "n1", Admin: follower},
-		{Admin: "127.0.0.1:1"},
+		{ID: "n1", Admin: follower, Pinned: true},
+		{Admin: "127.0.0.1:1", Pinned: true},
 		{ID: "n2", Admin: leader},
 	}, nodes)
 	require.False(t, f.watchesZooKeeper)
+}
+
+func TestAttachReadsTheElectionStateThroughATunnelThatOpensLater(t *testing.T) {
+	f := attachFlags{Target: cli.Target{Endpoints: []string{"127.0.0.1:1"}}}
+	_, err := f.selectCluster(t.Context())
+	require.NoError(t, err)
+	require.NotNil(t, f.served)
 }
 
 func TestAttachPollsMembersWithoutASession(t *testing.T) {
