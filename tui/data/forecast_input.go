@@ -33,7 +33,7 @@ func (s *Snapshot) situation() forecast.Situation {
 		Exists:    view.Exists,
 		Cluster:   view.Cluster,
 		Policy:    s.SyncMode(),
-		Busy:      leader != nil && leader.ByteRate > 0,
+		Busy:      leader != nil && (leader.ByteRate > 0 || !leader.isResponding()), // an unobserved leader may be writing
 		Cut:       s.partitionedRoutes(view, leader),
 	}
 	for i := range s.Nodes {
@@ -91,7 +91,7 @@ func normalizePositions(nodes []forecast.Node) {
 }
 
 // forecastNode converts a node to the input of the election simulator. An unreachable node keeps
-// its last reported log position. A node that never responded is assumed to be up to date.
+// its last reported log position, unless the leader reports one. A node with an unknown log is assumed to be up to date.
 func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forecast.Node {
 	status := &n.Status
 	replicas := max(0, cmp.Or(status.Quorum.Replicas, view.Cluster.Replicas)) // a recording can contain any number
@@ -121,13 +121,17 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		f.LastEpoch = view.Cluster.Epoch
 		f.Sealed = view.Cluster.Epoch
 	}
+	if !n.isResponding() && n.State.Follows() {
+		f.End = record.Position(n.Log.Flushed)
+	}
 	if !f.Down {
 		s.setForecastRole(&f, n)
 	}
 
 	// Ignore position differences caused by polling at different times.
 	isCurrent := n.State == StateInSync && !(n.LagSeconds >= 1) // the lag is NaN if it is unknown
-	if leader != nil && (isCurrent || neverSeen) {
+	logUnknown := neverSeen && !n.Log.Known
+	if leader != nil && (isCurrent || logUnknown) {
 		f.End = record.Position(leader.Status.Positions.Append)
 		f.LastEpoch = record.Epoch(s.Epoch)
 	}
@@ -228,10 +232,13 @@ func electionMembers(members []Member, incarnations map[string]string) []electio
 	return out
 }
 
-// isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, or all of its
-// links to ZooKeeper are cut.
+// isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, is known to run
+// without a session, or has all of its links to ZooKeeper cut.
 func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 	if n.Fresh == Fresh && n.hasLostZooKeeper() {
+		return true
+	}
+	if !n.isResponding() && n.State.Alive() && s.lacksSession(n) {
 		return true
 	}
 	var links, cut int

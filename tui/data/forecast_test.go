@@ -372,3 +372,24 @@ func TestForecastKnowsTheWinnerBeforeItsStatus(t *testing.T) {
 	assert.Equal(t, []string{"n2"}, f.Candidates)
 	assert.Empty(t, f.Recovery)
 }
+
+// throughLeader removes the statuses of n2 and n3, as if the console reached only the leader n1.
+func throughLeader(s *data.Snapshot) *data.Snapshot {
+	s.Launched = false
+	s.Processes = nil
+	for i := 1; i < len(s.Nodes); i++ {
+		s.Nodes[i] = data.Node{ID: s.Nodes[i].ID, Failure: adminapi.NodePortClosed}
+	}
+	s.Derive()
+	return s
+}
+
+func TestForecastWithoutTheStatusesOfTheFollowers(t *testing.T) {
+	candidates := func(s *data.Snapshot) []string { return throughLeader(s).Forecast(data.ActionKill, "n1").Candidates }
+	assert.ElementsMatch(t, []string{"n2", "n3"}, candidates(tuitest.Healthy()))
+	assert.Equal(t, []string{"n2"}, candidates(tuitest.CatchingUp()), "n3 is behind")
+
+	s := tuitest.Healthy()
+	s.Tree.Members = slices.DeleteFunc(s.Tree.Members, func(m data.Member) bool { return m.Node == "n3" })
+	assert.Empty(t, candidates(s), "n3 has no ZooKeeper session")
+}
