@@ -27,8 +27,7 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 func (r Report) Text() string {
 	var b strings.Builder
 	duration := r.To.Sub(r.From).Round(time.Second)
-	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n",
-		r.Cluster, r.From.Format(time.DateTime), r.To.Format(time.TimeOnly), duration, r.Health)
+	fmt.Fprintf(&b, "%s  %s (%v)  final state: %s\n", r.Cluster, r.period(), duration, r.Health)
 	r.writeProblems(&b)
 	r.writeMessages(&b)
 	for _, l := range r.Lessons {
@@ -41,6 +40,18 @@ func (r Report) Text() string {
 	r.writeNodes(&b)
 	return b.String()
 }
+
+// period returns the start and the end of the run with their time zone, as in "2026-05-14 12:41:07 to 12:45:00 UTC+08:00".
+func (r Report) period() string {
+	from := r.From.Format(time.DateTime)
+	if zoneName(r.From) != zoneName(r.To) { // daylight saving time has begun or ended
+		from += " " + zoneName(r.From)
+	}
+	return from + " to " + r.To.Format(time.TimeOnly) + " " + zoneName(r.To)
+}
+
+// zoneName returns "UTC", or an offset such as "UTC+08:00". Abbreviations such as CST are ambiguous.
+func zoneName(t time.Time) string { return "UTC" + strings.TrimSuffix(t.Format("Z07:00"), "Z") }
 
 // writeComparison writes the table of outages by action as plain text, if there are any.
 func (r Report) writeComparison(b *strings.Builder) {
@@ -159,7 +170,7 @@ func (f Failover) Text() string {
 func (r Report) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Run of %s\n\n", escapeMarkdown(r.Cluster))
-	fmt.Fprintf(&b, "%s to %s. Final state: %s.\n", r.From.Format(time.DateTime), r.To.Format(time.TimeOnly), r.Health)
+	fmt.Fprintf(&b, "%s. Final state: %s.\n", r.period(), r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}

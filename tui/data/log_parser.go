@@ -47,7 +47,7 @@ func setLogFields(l *LogLine, fields map[string]any) {
 	}
 	at, err := time.Parse(time.RFC3339Nano, takeField("time"))
 	if err == nil {
-		l.At = at
+		l.At = inLocalZone(at)
 	}
 	l.Level = component.Clean(takeField("level"))
 	msg := takeField("msg")

@@ -123,7 +123,7 @@ func (p *poller) runEvents(ctx context.Context) {
 		if p.isDuplicate() {
 			return
 		}
-		e.At = e.At.Add(-s.outages.ClockOffset(e.Node)).Local()
+		e.At = e.At.Add(-s.outages.ClockOffset(e.Node))
 		s.recordEvent(e)
 	})
 }

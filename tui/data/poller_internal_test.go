@@ -196,3 +196,14 @@ func TestLeaderNamesTheMembersWithoutZooKeeper(t *testing.T) {
 	})
 	require.Equal(t, []string{"n1", "n2", "n3"}, nodeIDs(d.source.Snapshot()))
 }
+
+func TestTimesOfANodeAreInTheLocalZone(t *testing.T) {
+	remote := time.Unix(1700000000, 0).In(time.FixedZone("", 7*60)) // no real zone has this offset
+	want := remote.Local().Format(time.RFC3339)
+	clients := Sanitized([]adminapi.Connection{{Since: remote}})
+	require.Equal(t, want, clients[0].Since.Format(time.RFC3339))
+
+	line := LogLine{Text: "time=" + remote.Format(time.RFC3339) + " level=INFO msg=started"}
+	parseLog(&line)
+	require.Equal(t, want, line.At.Format(time.RFC3339))
+}

@@ -2,6 +2,7 @@ package data
 
 import (
 	"reflect"
+	"time"
 
 	"baton/node/pkg/escape"
 	"baton/tui/component"
@@ -17,8 +18,8 @@ func sanitizeStrings(fields ...*string) {
 // escaped name.
 const maxStringBytes = 8 << 10
 
-// Sanitized returns a copy of v with control characters escaped in all exported strings. It
-// copies pointers, slices and maps before changing them, so shared data is not modified.
+// Sanitized returns a copy of v with control characters escaped in all exported strings, and with all exported times
+// in the local time zone. It copies pointers, slices and maps before changing them, so shared data is not modified.
 func Sanitized[T any](v T) T {
 	sanitizeValue(reflect.ValueOf(&v).Elem())
 	return v
@@ -35,8 +36,13 @@ func sanitizeValue(v reflect.Value) {
 		}
 		v.SetString(component.Clean(s))
 	case reflect.Struct:
+		t, isTime := reflect.TypeAssert[*time.Time](v.Addr())
+		if isTime {
+			*t = inLocalZone(*t)
+			return
+		}
 		for i := range v.NumField() {
-			if f := v.Field(i); f.CanSet() { // skip unexported fields, such as those in time.Time
+			if f := v.Field(i); f.CanSet() { // skip unexported fields
 				sanitizeValue(f)
 			}
 		}
@@ -53,6 +59,16 @@ func sanitizeValue(v reflect.Value) {
 	case reflect.Map:
 		sanitizeMap(v)
 	}
+}
+
+// inLocalZone converts t to the local time zone. A time that has the local offset keeps its monotonic clock reading.
+func inLocalZone(t time.Time) time.Time {
+	_, offset := t.Zone()
+	_, localOffset := t.Local().Zone()
+	if t.IsZero() || offset == localOffset {
+		return t
+	}
+	return t.Local()
 }
 
 // sanitizeMap replaces the map v with a copy that has sanitized keys and values, unless it is nil.

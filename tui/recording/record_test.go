@@ -89,7 +89,7 @@ func TestRecordingRoundTrip(t *testing.T) {
 		require.Equal(t, want.Leader, got.Leader)
 		require.Equal(t, want.Health, got.Health)
 		require.Equal(t, len(want.Failovers), len(got.Failovers))
-		require.Equal(t, want.Outages, got.Outages)
+		require.Equal(t, data.Sanitized(want.Outages), got.Outages, "in the local time zone")
 		require.Len(t, got.Nodes, 3)
 		for n := range got.Nodes {
 			require.Equal(t, want.Nodes[n].State, got.Nodes[n].State)

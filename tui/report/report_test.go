@@ -18,6 +18,15 @@ import (
 	"baton/tui/tuitest"
 )
 
+func TestReportNamesItsTimeZone(t *testing.T) {
+	for offset, want := range map[int]string{0: "00:00:00 UTC", 8 * 3600: "08:00:00 UTC+08:00"} {
+		at := time.Unix(0, 0).In(time.FixedZone("", offset))
+		r := runreport.Report{From: at, To: at}
+		require.Contains(t, r.Text(), want+" ")
+		require.Contains(t, r.Markdown(), want+".")
+	}
+}
+
 func TestReportDescribesFailover(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Derive()
