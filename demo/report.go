@@ -21,6 +21,7 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	s := l.Summary()
 	rates := l.Rates()
 	r.Messages = &runreport.Messages{
+		Since:      runreport.SinceDemoStart,
 		Sent:       s.Sent,
 		Confirmed:  s.Confirmed,
 		Received:   s.Received,

@@ -98,7 +98,7 @@ func (r Report) writeMessages(b *strings.Builder) {
 	if m == nil {
 		return
 	}
-	fmt.Fprintf(b, "\nMessages\n  sent %d, confirmed %d, received %d\n", m.Sent, m.Confirmed, m.Received)
+	fmt.Fprintf(b, "\nMessages since %s\n  sent %d, confirmed %d, received %d\n", m.Since, m.Sent, m.Confirmed, m.Received)
 	fmt.Fprintf(b, "  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
 		m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
@@ -196,6 +196,7 @@ func (r Report) writeMessagesMarkdown(b *strings.Builder) {
 	if m == nil {
 		return
 	}
+	b.WriteString("\nMessages since " + m.Since + ":\n")
 	b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
 	b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	fmt.Fprintf(b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",

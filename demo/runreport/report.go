@@ -33,8 +33,12 @@ type Report struct {
 	Problems  []string      `json:"problems,omitempty"`
 }
 
+// SinceDemoStart is the value of Messages.Since unless a lesson has reset the counters.
+const SinceDemoStart = "the start of the demo"
+
 // Messages counts the messages of the load generator by outcome.
 type Messages struct {
+	Since      string `json:"counted_since"` // when the counting began, such as SinceDemoStart
 	Sent       uint64 `json:"sent"`
 	Confirmed  uint64 `json:"confirmed"`
 	Received   uint64 `json:"received"`

@@ -13,7 +13,7 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	r := Report{
 		From:         start,
-		Messages:     &Messages{Sent: 30, Confirmed: 30, Received: 30},
+		Messages:     &Messages{Since: SinceDemoStart, Sent: 30, Confirmed: 30, Received: 30},
 		Verification: &Verification{Drained: true, Healthy: true, ChainsEqual: true},
 		Actions: []Action{
 			{At: start.Add(3 * time.Second), Text: "kill n1"},
@@ -65,7 +65,7 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
          n1 removed 100 B that the new leader did not have.
          n1 had to copy 4.0 KiB, and was in sync after 40 ms.
 
-Messages
+Messages since the start of the demo
   sent 30, confirmed 30, received 30
 `)
 }

@@ -196,6 +196,8 @@ type Ledger struct {
 	Outstanding uint64 `json:",omitempty"`
 	// Unverified means that a failover may have lost outstanding messages, which Lost does not count yet.
 	Unverified bool `json:",omitempty"`
+	// Restarted means that a lesson has restarted the load generator, which resets the counters.
+	Restarted bool `json:",omitempty"`
 	// PausedQueue names the queue whose backlog results from a planned pause of its consumers, or is empty.
 	PausedQueue string `json:",omitempty"`
 }

@@ -95,6 +95,7 @@ func (l *Cluster) Ledger() data.Ledger {
 		Resent:      summary.Resent,
 		Rate:        rates.Sent,
 		Outstanding: summary.Outstanding,
+		Restarted:   l.cluster.LoadRestarted(),
 		PausedQueue: generator.PausedQueue(),
 	}
 }

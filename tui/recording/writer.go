@@ -117,7 +117,7 @@ func (w *Writer) RecordTotals(ledger data.Ledger) {
 	w.mu.Lock()
 	latest := w.mu.latest
 	w.mu.Unlock()
-	if latest == nil {
+	if latest == nil || latest.OfLessonCluster() { // a lesson's own cluster has other counters
 		return
 	}
 	final := *latest

@@ -67,6 +67,7 @@ func addMessages(r *runreport.Report, s *data.Snapshot) {
 	l := s.Ledger
 	l.Lost = s.Lost()
 	r.Messages = &runreport.Messages{
+		Since:      countedSince(s),
 		Sent:       l.Sent,
 		Confirmed:  l.Confirmed,
 		Received:   l.Received,
@@ -84,6 +85,17 @@ func addMessages(r *runreport.Report, s *data.Snapshot) {
 		text := english.Plural(int(l.Duplicates), "message was delivered twice", "messages were delivered twice")
 		r.Problems = append(r.Problems, text)
 	}
+}
+
+// countedSince says when the counters of the load generator began.
+func countedSince(s *data.Snapshot) string {
+	switch {
+	case s.OfLessonCluster():
+		return "the start of the last lesson, which has its own cluster"
+	case s.Ledger.Restarted:
+		return "the start of the last lesson on this cluster"
+	}
+	return runreport.SinceDemoStart
 }
 
 // actionsOf returns the user's actions among the events. The result is never nil.

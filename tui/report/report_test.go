@@ -27,6 +27,20 @@ func TestReportNamesItsTimeZone(t *testing.T) {
 	}
 }
 
+func TestReportSaysWhatItsTotalsCover(t *testing.T) {
+	s := tuitest.MustState("healthy")
+	check := func(want string) {
+		r := report.New(s, nil, s.At)
+		require.Contains(t, r.Text(), want)
+		require.Contains(t, r.Markdown(), want)
+	}
+	check("Messages since the start of the demo")
+	s.Ledger.Restarted = true
+	check("Messages since the start of the last lesson on this cluster")
+	s.Lesson = &data.Lesson{ClusterFlags: "--zk 127.0.0.1:1"}
+	check("Messages since the start of the last lesson, which has its own cluster")
+}
+
 func TestReportDescribesFailover(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Derive()
