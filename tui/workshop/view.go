@@ -154,10 +154,14 @@ func describeLastOutage(s *data.Snapshot) string {
 
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.
 func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string) {
-	if l == nil || l.Name == "" {
+	if l == nil || l.Name == "" && len(l.Earlier) == 0 {
 		return "", "", ""
 	}
+	right, asked := scoreOf(l)
+	score = fmt.Sprintf("%d/%d", right, asked)
 	switch {
+	case l.Name == "":
+		return "", "", score
 	case l.Passed(): // a check mark would look like a grade
 		progress = "done"
 	case l.Failed != "" || l.Step >= len(l.Steps):
@@ -172,8 +176,7 @@ func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string
 	for _, a := range answersOf(t, l) {
 		marks = append(marks, a.mark)
 	}
-	right, asked := scoreOf(l)
-	return progress, strings.Join(marks, " "), fmt.Sprintf("%d/%d", right, asked)
+	return progress, strings.Join(marks, " "), score
 }
 
 // stageProgress returns the reached and the known stages of the lesson that follows one message, such as "2/6".
@@ -198,25 +201,32 @@ func scoreOf(l *data.Lesson) (right, asked int) {
 }
 
 // classTotals counts the participants who have finished their current lesson, and the answers of all
-// participants. It returns "" until a lesson has started.
+// participants. It returns "" if there is nothing to count.
 func classTotals(seats []Seat) string {
 	var started, done, right, asked int
 	for _, s := range seats {
-		if s.Snapshot == nil || s.Snapshot.Lesson == nil || s.Snapshot.Lesson.Name == "" {
+		if s.Snapshot == nil || s.Snapshot.Lesson == nil {
+			continue
+		}
+		seatRight, seatAsked := scoreOf(s.Snapshot.Lesson)
+		right += seatRight
+		asked += seatAsked
+		if s.Snapshot.Lesson.Name == "" {
 			continue
 		}
 		started++
 		if s.Snapshot.Lesson.Passed() {
 			done++
 		}
-		seatRight, seatAsked := scoreOf(s.Snapshot.Lesson)
-		right += seatRight
-		asked += seatAsked
 	}
-	if started == 0 {
-		return ""
+	answers := fmt.Sprintf("%d of %d answers correct", right, asked)
+	switch {
+	case started > 0:
+		return fmt.Sprintf("class: %d of %d done, %s", done, started, answers)
+	case asked > 0:
+		return "class: " + answers
 	}
-	return fmt.Sprintf("class: %d of %d done, %d of %d answers correct", done, started, right, asked)
+	return ""
 }
 
 // answer is a participant's answer to one question, or the participant's repair of a hidden fault.

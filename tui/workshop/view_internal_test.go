@@ -21,3 +21,12 @@ func TestTableShowsTheLossThatTheSeatShows(t *testing.T) {
 	seat.Snapshot.Lesson = &data.Lesson{Steps: []data.LessonStep{{Results: runreport.SyncResults{{Lost: 13}}}}}
 	require.Equal(t, "13", m.seatCells(seat)[lost])
 }
+
+func TestScoreStaysBetweenLessons(t *testing.T) {
+	ended := data.Lesson{Name: "transfer", Step: 1, Steps: []data.LessonStep{{Ask: "Who leads?", Choices: []string{"n1"}, Ready: true}}}
+	seat := Seat{Login: "ann", Snapshot: tuitest.MustState("healthy")}
+	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{ended}}
+	var m Model
+	require.Contains(t, m.seatCells(seat), "1/1")
+	require.Equal(t, "class: 1 of 1 answers correct", classTotals([]Seat{seat}))
+}
