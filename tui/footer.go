@@ -91,14 +91,18 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 }
 
 // footerButtons returns as many key hints as fit. The hints start with help and quit, followed by the
-// keys of the current screen.
+// keys of a recording and those of the current screen.
 func (m *Model) footerButtons() (hints []button) {
 	local := m.router.localKeys()
 	global := slices.DeleteFunc(m.activeKeys(nil), local.Overrides)
 	helpAndQuit, others := global[:2], global[2:] // activeKeys returns help and quit first
+	player := slices.DeleteFunc(m.playback.KeyMap(), local.Overrides)
+	others = slices.DeleteFunc(others, func(b keymap.Binding) bool {
+		return slices.ContainsFunc(player, func(p keymap.Binding) bool { return p.Help == b.Help })
+	})
 
 	widthLeft := m.w
-	for _, b := range slices.Concat(helpAndQuit, local, others) {
+	for _, b := range slices.Concat(helpAndQuit, player, local, others) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 
 	"baton/tui/data"
 	"baton/tui/playback"
+	"baton/tui/recording"
 	"baton/tui/style"
 	"baton/tui/tuitest"
 )
@@ -113,6 +114,17 @@ func TestReplayAfterHistoryEviction(t *testing.T) {
 	press(m, "A")
 	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
 	require.True(t, m.ctx.Snap.At.Before(r.Fault))
+}
+
+func TestPlayerNamesItsKeys(t *testing.T) {
+	s := tuitest.MustState("healthy")
+	s.Failovers = nil
+	s.Outages = nil
+	s.Playback = &data.PlaybackStatus{Length: time.Minute, Speed: 1, Playing: true}
+	m := startModel(Config{Player: &recording.Player{}, ReadOnly: true, Theme: plain()}, s, 80, 24)
+	require.Contains(t, m.View(), "space pause/play  ( back  ) forward  - slower  + faster")
+	press(m, "A")
+	require.Contains(t, m.View(), "no failover to replay yet; press ) to skip forward")
 }
 
 func TestViewerFollowsThePresentersReplay(t *testing.T) {

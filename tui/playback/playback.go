@@ -200,6 +200,7 @@ func (c *Controller) KeyMap() keymap.Map {
 	if c.following.active {
 		noPlayback = "the presenter controls this replay; press esc to leave it"
 	}
+	inFooter := c.player != nil && len(c.ctx.Replay) == 0 // a replay names its own keys
 	return keymap.Map{
 		{
 			Keys:     []string{replayKey},
@@ -210,11 +211,13 @@ func (c *Controller) KeyMap() keymap.Map {
 			Run:      c.replayLastFailover,
 		},
 		{
-			Keys:     []string{" "},
-			Label:    "freeze",
-			Help:     "freeze the screen or pause playback",
-			Disabled: noData,
-			Run:      c.toggleFreeze,
+			Keys:        []string{" "},
+			Label:       "freeze",
+			Help:        "freeze the screen or pause playback",
+			InFooter:    inFooter,
+			FooterLabel: "pause/play",
+			Disabled:    noData,
+			Run:         c.toggleFreeze,
 		},
 		{
 			Keys:     []string{"["},
@@ -255,23 +258,28 @@ func (c *Controller) KeyMap() keymap.Map {
 			Run:      c.GoLive,
 		},
 		{
-			Keys:     []string{"("},
-			Label:    "10 s back",
-			Help:     "skip back 10 seconds",
-			Disabled: noPlayback,
-			Run:      func() tea.Cmd { return c.skip(-10 * time.Second) },
+			Keys:        []string{"("},
+			Label:       "10 s back",
+			Help:        "skip back 10 seconds",
+			InFooter:    inFooter,
+			FooterLabel: "back",
+			Disabled:    noPlayback,
+			Run:         func() tea.Cmd { return c.skip(-10 * time.Second) },
 		},
 		{
-			Keys:     []string{")"},
-			Label:    "10 s forward",
-			Help:     "skip forward 10 seconds",
-			Disabled: noPlayback,
-			Run:      func() tea.Cmd { return c.skip(10 * time.Second) },
+			Keys:        []string{")"},
+			Label:       "10 s forward",
+			Help:        "skip forward 10 seconds",
+			InFooter:    inFooter,
+			FooterLabel: "forward",
+			Disabled:    noPlayback,
+			Run:         func() tea.Cmd { return c.skip(10 * time.Second) },
 		},
 		{
 			Keys:     []string{"-"},
 			Label:    "slower",
 			Help:     "play slower, down to 1/1000 speed",
+			InFooter: inFooter,
 			Disabled: noPlayback,
 			Run:      func() tea.Cmd { return c.stepSpeed(-1) },
 		},
@@ -279,6 +287,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Keys:     []string{"+"},
 			Label:    "faster",
 			Help:     "play faster",
+			InFooter: inFooter,
 			Disabled: noPlayback,
 			Run:      func() tea.Cmd { return c.stepSpeed(1) },
 		},

@@ -66,6 +66,9 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	}
 	if run == nil {
 		text := "no failover to replay"
+		if c.player != nil && live.Playback != nil && live.Playback.At < live.Playback.Length {
+			text += " yet; press ) to skip forward, or } for the next event"
+		}
 		if c.ctx.OffersAction(data.ActionKill) {
 			text += "; select the leader and press x, then k to kill it"
 		}
