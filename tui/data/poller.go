@@ -213,6 +213,10 @@ func (p *poller) steadyRoundTrips(st *adminapi.Status, now time.Time) {
 	for i := range st.Followers {
 		f := &st.Followers[i]
 		roundTrip := previous[f.Node]
+		before := p.status.FollowerByID(f.Node)
+		if before != nil && before.State != adminapi.StateInSync {
+			roundTrip = lowestPerSecond{outdated: f.RTTMillis} // the measured write has waited behind a backlog
+		}
 		f.RTTMillis = roundTrip.observe(now, f.RTTMillis)
 		p.roundTrips[f.Node] = roundTrip
 	}

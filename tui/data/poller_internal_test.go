@@ -207,3 +207,17 @@ func TestTimesOfANodeAreInTheLocalZone(t *testing.T) {
 	parseLog(&line)
 	require.Equal(t, want, line.At.Format(time.RFC3339))
 }
+
+func TestRoundTripOfACatchUpIsNotShownAsLag(t *testing.T) {
+	d := newSimulatedRun(t)
+	leader := d.peers[0]
+	report := func(state string, ms float64) float64 {
+		d.now = d.now.Add(250 * time.Millisecond)
+		leader.recordStatus(adminapi.Status{Followers: []adminapi.Follower{{Node: "n2", State: state, RTTMillis: ms}}})
+		return leader.status.Followers[0].RTTMillis
+	}
+	report(adminapi.StateCatchingUp, 4000)
+	require.Zero(t, report(adminapi.StateInSync, 5200))
+	require.Zero(t, report(adminapi.StateInSync, 5200))
+	require.Equal(t, 3.0, report(adminapi.StateInSync, 3))
+}

@@ -85,15 +85,16 @@ func (s *Steady) Backlog(now time.Time, count uint64, rate float64, oldestMS int
 
 // lowestPerSecond removes the peaks from a repeated measurement. The zero value is ready to use.
 type lowestPerSecond struct {
-	second time.Time // start of the current second
-	lowest float64   // lowest value of the current second
-	shown  float64
+	second   time.Time // start of the current second
+	lowest   float64   // lowest value of the current second
+	shown    float64
+	outdated float64 // a measurement that counts as unknown
 }
 
 // observe adds a measurement, and returns the lowest value of the previous second that has measurements.
 // During the first second, it returns the first measurement. The value 0 means unknown and is returned unchanged.
 func (l *lowestPerSecond) observe(now time.Time, value float64) float64 {
-	if value == 0 {
+	if value == 0 || value == l.outdated {
 		return 0
 	}
 	second := now.Truncate(time.Second)
