@@ -197,9 +197,13 @@ func TestTimelinePrefersQueuesThatChanged(t *testing.T) {
 func TestTimelineNamesThePausedConsumerOnce(t *testing.T) {
 	s := tuitest.MustState("healthy")
 	s.Queues = []data.QueueRow{*s.QueueByName("payments")}
+	s.Queues[0].OutRate = 0
 	s.Ledger.PausedQueue = "payments"
 	s.History = data.History{data.NewSample(nil, s)}
 	view := startModel(configFor(plain(), s), s, 80, 24).View()
 	require.Contains(t, view, "the demo paused the payments consumer")
 	require.Equal(t, 1, strings.Count(view, "pause"))
+
+	s.Queues[0].OutRate = 150
+	require.NotContains(t, startModel(configFor(plain(), s), s, 80, 24).View(), "pause", "the consumer works again")
 }

@@ -202,6 +202,11 @@ type Ledger struct {
 	PausedQueue string `json:",omitempty"`
 }
 
+// IsPausedByDemo reports whether the consumers of q are in a planned pause. It returns false while they drain the backlog.
+func (s *Snapshot) IsPausedByDemo(q *QueueRow) bool {
+	return q.Name == s.Ledger.PausedQueue && q.OutRate <= 0
+}
+
 // Process states.
 const (
 	ProcessRunning  = "running"

@@ -38,7 +38,7 @@ func (d *drawing) selectQueues(depths map[string]data.QueueSample) []*data.Queue
 
 // queueNotes returns the text for the title row of the section, longest form first. It names the consumer that the
 // demo has paused, and counts the queues if some have no lane.
-func (d *drawing) queueNotes(queues []*data.QueueRow, depths map[string]data.QueueSample) []string {
+func (d *drawing) queueNotes(queues []*data.QueueRow) []string {
 	var notes []string
 	prefix := ""
 	if len(queues) < len(d.Snap.Queues) {
@@ -47,7 +47,7 @@ func (d *drawing) queueNotes(queues []*data.QueueRow, depths map[string]data.Que
 		notes = []string{prefix + "screen 6 has all", count}
 	}
 	for _, q := range queues {
-		if depths[q.Name].Planned {
+		if d.Snap.IsPausedByDemo(q) {
 			notes = slices.Insert(notes, 0, prefix+"the demo paused the "+q.Label()+" consumer", prefix+"demo paused a consumer")
 		}
 	}
@@ -68,7 +68,7 @@ func (d *drawing) drawQueues() {
 	depths := d.visibleDepths()
 	queues := d.selectQueues(depths)
 	const afterTitle = 4
-	rule.plot.writeAt(afterTitle, style.Dim, d.queueNotes(queues, depths)...)
+	rule.plot.writeAt(afterTitle, style.Dim, d.queueNotes(queues)...)
 
 	pitch := d.heights.queues / max(1, len(queues))
 	spare := d.addLane(Lane{}, d.heights.queues-pitch*len(queues))

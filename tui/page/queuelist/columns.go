@@ -169,7 +169,7 @@ const plannedPause = "demo pause"
 
 // hasPlannedPause reports whether the status of a queue is plannedPause. A problem takes precedence.
 func hasPlannedPause(s *data.Snapshot, q *data.QueueRow) bool {
-	return q.Name == s.Ledger.PausedQueue && !q.HasProblem()
+	return s.IsPausedByDemo(q) && !q.HasProblem()
 }
 
 func paintStatus(t style.Theme, q *data.QueueRow, _ int) string {
