@@ -87,7 +87,7 @@ func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 	l.Steps[l.Step].Ready = true
 	l.Step = len(l.Steps)
 	require.Contains(t, d.View(), "not passed")
-	require.NotContains(t, d.View(), "All checks passed")
+	require.NotContains(t, d.View(), "Lesson complete.")
 }
 
 func TestSummaryNamesTheStepOfEachExplanation(t *testing.T) {

@@ -282,7 +282,7 @@ func (p *textBuilder) addOutcome() {
 	wrong := p.l.WrongActions
 	watchedWithoutFault := p.l.Watched && len(wrong) == 0
 	if p.l.Passed() || watchedWithoutFault {
-		p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Lesson complete. All checks passed.")
+		p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Lesson complete.")
 	} else {
 		const text = "Lesson complete, but not passed. To pass, name the cause and take no wrong action."
 		p.addItem(rankRequired, p.t.Paint(style.Bad, p.t.Glyphs.Down), style.Warn, text)
