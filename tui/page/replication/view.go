@@ -18,6 +18,9 @@ import (
 	"baton/tui/style"
 )
 
+// Heights of the panes below the diagram, in rows.
+const minPaneHeight, maxPaneHeight = 3, 9
+
 // render draws the table of positions, the diagram and the notes on the followers. The quorum and throughput panes
 // follow side by side if they fit.
 func (p *Page) render(f page.Frame) []string {
@@ -30,12 +33,14 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	out = append(out, v.followerNotes()...)
 
-	const minPaneHeight, maxPaneHeight = 3, 9
 	paneHeight := min(maxPaneHeight, f.H-len(out))
 	if paneHeight >= minPaneHeight && !f.Small() {
 		leftWidth := f.W / 2
 		left := v.renderQuorum(leftWidth, paneHeight)
-		right := v.renderThroughput(f.W-leftWidth, paneHeight)
+		right := v.renderLinks(f.W-leftWidth, paneHeight)
+		if len(right) < paneHeight {
+			right = append(right, v.renderThroughput(f.W-leftWidth, paneHeight-len(right))...)
+		}
 		out = append(out, make([]string, f.H-len(out)-paneHeight)...)
 		out = append(out, component.JoinHorizontal([]int{leftWidth, f.W - leftWidth}, left, right)...)
 	}
@@ -313,9 +318,23 @@ func (v view) followerLines(leader *data.Node) (lines []string) {
 	return lines
 }
 
-// renderThroughput draws the pane with the faulty links and the leader's rates and counters.
-func (v view) renderThroughput(w, h int) []string {
+// renderLinks draws the pane with the faulty links, or nothing if there are none. It takes all h rows unless another
+// pane fits below it.
+func (v view) renderLinks(w, h int) []string {
+	const borders = 2
 	lines := v.faultyLinkLines()
+	if len(lines) == 0 {
+		return nil
+	}
+	if len(lines)+borders+minPaneHeight <= h {
+		h = len(lines) + borders
+	}
+	return component.Box{Title: v.paintTitle("links"), Pad: true}.Render(v.t, lines, w, h)
+}
+
+// renderThroughput draws the pane with the leader's rates and counters.
+func (v view) renderThroughput(w, h int) []string {
+	var lines []string
 	if leader := v.s.LeaderNode(); leader != nil {
 		lines = append(lines, v.throughputLines(leader)...)
 	} else {
