@@ -46,7 +46,7 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		c.untilMatch(brings[i])
 	}
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
-	if !regexp.MustCompile(`(?s)▏ +\d+%.*rejoined as a follower`).MatchString(c.output()) {
+	if !regexp.MustCompile(`(?s)copies what it missed.*rejoined as a follower`).MatchString(c.output()) {
 		c.typed("4") // the logs screen
 		c.until("catches up at full speed: the quorum needs this node")
 	}

@@ -166,7 +166,7 @@ func TestIncidents(t *testing.T) {
 					CatchUp:   &adminapi.CatchUp{ETASecs: 11.5},
 				})
 			}),
-			"WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind, catching up, about 12s left; one more failure loses quorum | baton status --watch",
+			"WARN follower-lagging n2 | lagging for 40s: catching up, about 12s left; one more failure loses quorum | baton status --watch",
 		},
 		"follower on a slow link": {
 			once(func(c *cluster) {

@@ -360,7 +360,7 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 		p.Remedy = remedy
 	case catchUp != nil && catchUp.ETASecs > 0: // without an estimate, the lag may be growing
 		left := time.Duration(catchUp.ETASecs+1) * time.Second // round up to the next second
-		detail += ", catching up, about " + textfmt.CoarseDuration(left) + " left"
+		detail = ": catching up, about " + textfmt.CoarseDuration(left) + " left"
 		p.Remedy = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
 		p.Command = command("status --watch")
 	}

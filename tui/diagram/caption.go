@@ -3,9 +3,7 @@ package diagram
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/node/adminapi"
@@ -199,13 +197,7 @@ func (c *caption) addCatchUp(n *data.Node) {
 	if !n.State.Follows() {
 		return
 	}
-	if f := n.Follower; f != nil && f.CatchUp != nil {
-		hasRecordsToCopy := f.CatchUp.To > f.CatchUp.From
-		if hasRecordsToCopy {
-			c.addProgress(n, f.CatchUp)
-		}
-	}
-	c.addLimit(n)
+	c.addCopying(n)
 	c.addTruncation(n)
 	c.addRejoin(n)
 }
@@ -229,10 +221,19 @@ func (c *caption) addTruncation(n *data.Node) {
 		return
 	}
 	from, to := data.EventRange(e)
-	if to > from {
-		size := component.Bytes(float64(to - from))
-		c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that the leader does not have.", n.ID, size))
+	if from == 0 || to <= from { // a node with a full disk deletes its whole log, which has no divergent tail
+		return
 	}
+	size := component.Bytes(float64(to - from))
+	c.add(style.Text, fmt.Sprintf("%s removed %s of %s.", n.ID, size, c.describeTail()))
+}
+
+// describeTail names the records of a divergent tail. With a weak sync mode, they may have been committed.
+func (c *caption) describeTail() string {
+	if c.snap.SyncMode().Durable() {
+		return "records that were never committed"
+	}
+	return "records that the leader lacks"
 }
 
 // addRejoin describes a follower that has recently caught up with the current leader.
@@ -258,36 +259,18 @@ func (c *caption) addRejoin(n *data.Node) {
 	}
 }
 
-// addProgress appends the progress bar of a catch-up.
-func (c *caption) addProgress(n *data.Node, catchUp *adminapi.CatchUp) {
-	if len(c.lines) >= c.maxLines {
+// addCopying explains a catch-up. The lane of the node shows the progress, and its problem has the remaining time.
+func (c *caption) addCopying(n *data.Node) {
+	f := n.Follower
+	if f == nil || f.CatchUp == nil || f.CatchUp.To <= f.CatchUp.From {
 		return
 	}
-	const figuresWidth, maxBarWidth = 13, 30
-	const reservedWidth = 25 // cells that the text leaves for the bar and the figures
-	copied := catchUp.Done - min(catchUp.Done, catchUp.From)
-	share := min(1, float64(copied)/float64(catchUp.To-catchUp.From))
-	figures := fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n))
-	figures = component.Fill(figures, figuresWidth)
-
-	long := n.ID + " copies the records that it missed from " + c.snap.Leader
-	text := " " + component.Fit(c.W-reservedWidth, long, n.ID+" is behind") + " "
-	barWidth := min(maxBarWidth, c.W-component.Width(text+figures))
-	bar := component.Bar(c.theme, style.Accent, share, max(0, barWidth))
-	c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
-}
-
-// addLimit states the limit that the demo has put on the link of a node.
-func (c *caption) addLimit(n *data.Node) {
-	for _, link := range c.snap.Links {
-		if link.CatchUp && link.From == n.ID {
-			text := "The demo limits the link of " + n.ID + " to " + component.Bytes(link.Rate) + "/s."
-			if menuKey := c.Hints.ActionMenu; menuKey != "" {
-				text += " Press " + menuKey + ", then C, for full speed."
-			}
-			c.add(style.Dim, text)
-		}
+	text := n.ID + " copies what it missed from " + c.snap.Leader + "."
+	limited := slices.ContainsFunc(c.snap.Links, func(l data.Link) bool { return l.CatchUp && l.From == n.ID })
+	if limited {
+		text += " The demo slows this down."
 	}
+	c.add(style.Text, text)
 }
 
 // addTakeover explains the result of the last failover while it is recent, or its old leader is missing.
@@ -302,7 +285,7 @@ func (c *caption) addTakeover() {
 	}
 	recent := c.snap.At.Sub(o.End()) <= captionDuration
 	old := c.snap.NodeByID(o.LeaderBefore)
-	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != o.LeaderAfter
+	oldIsMissing := old != nil && !old.State.Follows() && old.ID != o.LeaderAfter
 	if recent || oldIsMissing {
 		_, rule := data.Ballots(c.snap.Events, o.Epoch)
 		c.add(style.Text, describeTakeover(o, rule))
@@ -332,12 +315,12 @@ func (c *caption) addDivergence() {
 	for i := range c.snap.Nodes {
 		if c.snap.Nodes[i].Log.Diverges() {
 			id := c.snap.Nodes[i].ID
-			c.add(style.Warn, id+" has records that the leader lacks. It cuts them off when it rejoins.")
+			c.add(style.Warn, id+" has "+c.describeTail()+". It removes them when it rejoins.")
 		}
 	}
 }
 
-// addNormalOperation states when the leader confirms a send, unless there is another statement or a problem.
+// addNormalOperation states the roles and when a send is confirmed, unless there is another statement or a problem.
 func (c *caption) addNormalOperation() {
 	leader := c.snap.LeaderNode()
 	q := c.snap.Quorum
@@ -348,13 +331,16 @@ func (c *caption) addNormalOperation() {
 	if run != nil && run.Served() && run.Epoch > c.snap.Epoch {
 		return // the statuses are older than the failover, and the leader has been replaced
 	}
-	switch {
-	case q.Replicas == 1:
+	if q.Replicas == 1 {
 		c.add(style.Text, leader.ID+" is the only node. It confirms a send when it has stored the message.")
-	case leader.Status.Sync == "quorum_disk":
-		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send when %d of the %d nodes have stored the message.",
-			leader.ID, q.Size, q.Replicas))
-	default:
-		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send according to the sync mode %s.", leader.ID, leader.Status.Sync))
+		return
+	}
+	c.add(style.Text, leader.ID+" is the leader (master). The followers (slaves) refuse clients.")
+	mode := c.snap.SyncMode()
+	required := fmt.Sprintf("%d of the %d nodes", 1+mode.Followers(q.Replicas), q.Replicas)
+	if mode.Durable() {
+		c.add(style.Text, "A send is confirmed when "+required+" have stored it.")
+	} else {
+		c.add(style.Text, "With the sync mode "+mode.String()+", a send waits for "+required+".")
 	}
 }

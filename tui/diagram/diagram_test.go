@@ -325,7 +325,11 @@ func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
 	st.Positions.Append = end - 900
 	s.At = s.At.Add(cutDuration + time.Second)
 	require.NotContains(t, logOfNode(picture(s), 0), "x")
-	require.Contains(t, captionOf(s), "n1 cut off a divergent tail of 900 B")
+	require.Contains(t, captionOf(s), "n1 removed 900 B of records that were never committed.")
+	for i := range s.Nodes {
+		s.Nodes[i].Status.Sync = "local_disk"
+	}
+	require.Contains(t, captionOf(s), "n1 removed 900 B of records that the leader lacks.")
 }
 
 // Under local_disk, the old leader has confirmed its divergent tail. In no sync mode does the tail wait for a quorum.
@@ -353,7 +357,7 @@ func TestLogGrowsBackDuringCatchUp(t *testing.T) {
 		f.Flushed = f.Received
 		log := logOfNode(picture(s), 2)
 		lengths = append(lengths, filled(log)+strings.Count(log, "━"))
-		require.Regexp(t, fmt.Sprintf(`▏ +%d%%`, percent), captionOf(s))
+		require.Contains(t, captionOf(s), "n3 copies what it missed from n1.")
 	}
 	require.IsIncreasing(t, lengths)
 }

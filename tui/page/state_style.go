@@ -98,19 +98,3 @@ func NormalLagText(n *data.Node) string {
 	}
 	return textfmt.Seconds(n.LagSeconds)
 }
-
-// TimeLeft returns the estimated time until a follower is in sync, such as "~12s". It returns
-// "stalled" if the follower cannot catch up, and "" if there is no estimate.
-func TimeLeft(n *data.Node) string {
-	if n.Follower == nil || n.Follower.CatchUp == nil {
-		return ""
-	}
-	c := n.Follower.CatchUp
-	switch {
-	case c.Stalled:
-		return "stalled"
-	case c.ETASecs > 0:
-		return "~" + textfmt.Seconds(c.ETASecs)
-	}
-	return ""
-}

@@ -84,11 +84,15 @@ func TestGoldenThemes(t *testing.T) {
 
 func TestStalledCatchUpHasNoEstimate(t *testing.T) {
 	d := pagetest.New(t, Screen, "catching-up", 80, 24)
-	require.Contains(t, d.View(), "~3.0s")
-	c := d.Context.Snap.Nodes[2].Follower.CatchUp
+	s := d.Context.Snap
+	require.Equal(t, 1, strings.Count(d.View(), "%"))
+	require.Equal(t, 1, strings.Count(d.View(), "about 4s left"))
+
+	c := s.Nodes[2].Follower.CatchUp
 	c.ETASecs, c.Stalled = 0, true
-	require.NotContains(t, d.View(), "~")
-	require.Contains(t, d.View(), "stalled")
+	s.Derive()
+	require.NotContains(t, d.View(), "s left")
+	require.Contains(t, d.View(), "cannot catch up")
 }
 
 // The notice must fit beside the plaintext warnings, which an imported cluster also has.
