@@ -446,15 +446,8 @@ func (s *Snapshot) isNonMember(n *Node) bool {
 	return len(registered) > 0 && !slices.Contains(registered, n.ID)
 }
 
-// ZooKeeperUp reports whether the console can reach ZooKeeper. If the console has no ZooKeeper
-// connection, it reports whether any node can.
-func (s *Snapshot) ZooKeeperUp() bool {
-	readsZooKeeper := !s.Tree.Derived
-	if readsZooKeeper {
-		return s.Tree.Up()
-	}
-	return s.anyNodeHasSession()
-}
+// ZooKeeperUp reports whether the console can read the election state, from ZooKeeper or through a node.
+func (s *Snapshot) ZooKeeperUp() bool { return s.Tree.Up() }
 
 // ZooKeeperUnobserved reports whether the console cannot reach ZooKeeper, but has no evidence that
 // ZooKeeper is down.

@@ -84,7 +84,7 @@ func (s *Snapshot) onsets() (list []adminapi.Symptom) {
 func (s *Snapshot) hasZooKeeperError() bool { return s.ConnectsToZooKeeper() && s.Tree.Error != "" }
 
 // ConnectsToZooKeeper reports whether the console has its own ZooKeeper client. Otherwise it knows only what the nodes report.
-func (s *Snapshot) ConnectsToZooKeeper() bool { return !s.Tree.Derived && !s.Tree.Relayed }
+func (s *Snapshot) ConnectsToZooKeeper() bool { return !s.Tree.Relayed }
 
 // visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
 // first request to each node has finished.
@@ -165,7 +165,7 @@ func (s *Snapshot) absenceOf(n *Node) adminapi.Absence {
 
 // lacksSession reports whether ZooKeeper shows that the node has no session.
 func (s *Snapshot) lacksSession(n *Node) bool {
-	return s.Tree.Up() && !s.Tree.Derived && n.Member == nil
+	return s.Tree.Up() && n.Member == nil
 }
 
 // hasJustFailed reports whether a failover from a leader that does not respond has just begun. Events

@@ -232,7 +232,6 @@ type Tree struct {
 	At         time.Time // time of the last successful read; zero if none
 	Error      string    // error of the last read; "" on success
 	Foreign    bool      // the members are ActiveMQ brokers, not Baton nodes
-	Derived    bool      // the tree was built from node statuses instead of read from ZooKeeper
 	Relayed    bool      // the nodes serve the tree, so Error does not show that ZooKeeper is unreachable
 	Path       string
 	Server     string
@@ -243,7 +242,7 @@ type Tree struct {
 	Leader     string
 	Registered []string // IDs of the voting members
 	Members    []Member // member znodes, sorted by sequence number
-	// View is the election state as input for package election. It is zero if Derived is true.
+	// View is the election state as input for package election.
 	View election.View
 }
 

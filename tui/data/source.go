@@ -80,7 +80,7 @@ type Config struct {
 	Login, Passcode string
 	CLI             CLI // settings for displaying the command line of an action
 	// Tree reads the cluster state from ZooKeeper. The Source also polls every node that it finds
-	// there. If Tree is nil, the state is derived from the node statuses.
+	// there. If Tree is nil, the election state stays unknown.
 	Tree        TreeReader
 	TreeChanged <-chan struct{} // optional channel; each value triggers an immediate tree read
 	ZKServers   []string        // host:port of the ZooKeeper servers to poll

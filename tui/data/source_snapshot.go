@@ -84,9 +84,6 @@ func (s *Source) collectState(snap *Snapshot) {
 	snap.Failovers = s.mu.clients.Annotate(snap.Failovers, snap.Outages)
 	s.collectNodesLocked(snap, now)
 	snap.Tree = s.mu.tree
-	if s.cfg.Tree == nil {
-		snap.Tree = treeFromStatuses(snap.Nodes, now)
-	}
 }
 
 // collectNodesLocked adds the polled nodes, the other members and the launched nodes to snap, sorted by ID. An address
@@ -217,39 +214,6 @@ func (s *Source) extendHistory(snap *Snapshot) {
 	ended, next := s.outages.Outages()
 	snap.Outages = s.building.outages.update(snap, ended, next, previous == nil)
 	s.building.previous = snap
-}
-
-// treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
-// used if the console has no ZooKeeper connection.
-func treeFromStatuses(nodes []Node, now time.Time) Tree {
-	tree := Tree{Derived: true, At: now}
-	for _, n := range nodes {
-		session := n.Status.ZooKeeper
-		if n.Fresh != Fresh || session.Path == "" {
-			continue
-		}
-		tree.Path = session.Path
-		tree.SessionMS = max(tree.SessionMS, session.TimeoutMS)
-		tree.Replicas = max(tree.Replicas, n.Status.Quorum.Replicas)
-		if n.Status.Epoch > tree.Epoch {
-			tree.Epoch = n.Status.Epoch
-			tree.Leader = n.Status.Leader
-		}
-		if session.Connected {
-			tree.Server = session.Server
-			tree.Members = append(tree.Members, Member{
-				Eid:      session.Eid,
-				Node:     n.ID,
-				Session:  session.SessionID,
-				Position: int64(n.Status.Positions.Flush), // cannot overflow, because log positions stay below 2^63
-				Sealed:   n.Status.Sealed,
-				State:    n.Status.State,
-				Admin:    n.Admin,
-			})
-		}
-	}
-	slices.SortFunc(tree.Members, func(a, b Member) int { return cmp.Compare(a.Eid, b.Eid) })
-	return tree
 }
 
 // sanitizeRuns removes control characters from the failovers' strings. It copies the slice only if

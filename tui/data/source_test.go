@@ -231,7 +231,6 @@ func TestSourceCollectsClusterState(t *testing.T) {
 	s := wait("healthy", func(s *data.Snapshot) bool { return allFresh(s) && s.Health == data.HealthHealthy })
 	require.Equal(t, `evil\x1b[2J\u202e`, s.Queues[0].Name, "text of the outside is cleaned")
 	require.Equal(t, 9.0, s.NodeByID("n3").LagBytes)
-	require.True(t, s.Tree.Derived)
 	ns[0].set(func(n *fakeNode) { n.queues = []adminapi.Queue{{Name: "q", Depth: 10, Enqueued: 1000}} })
 	wait("new depth", func(s *data.Snapshot) bool { return len(s.Queues) == 1 && s.Queues[0].Depth == 10 })
 	go func() {

@@ -125,17 +125,14 @@ const minStateWidth = 22
 func (v view) renderMembers(members []row, w, h int) []string {
 	tree := &v.snap.Tree
 	box := component.Box{Title: v.membersTitle(), Focus: true}
-	switch {
-	case tree.Error != "":
+	if tree.Error != "" {
 		cause := component.Cut(tree.Error, 50, v.theme.Glyphs.Ellipsis)
 		box.Right = v.theme.Paint(style.Bad, "as of "+tree.At.Format("15:04:05")+": "+cause)
-	case tree.Derived:
-		box.Right = v.theme.Paint(style.Dim, "reported by the nodes")
 	}
 
 	if len(members) == 0 {
 		text := "no members are registered"
-		if tree.Derived || tree.Error != "" {
+		if tree.Error != "" {
 			text = "the members are unknown without a connection to ZooKeeper"
 		}
 		return box.Render(v.theme, []string{"", component.Center(v.theme.Paint(style.Dim, text), w-2)}, w, h)
@@ -153,7 +150,7 @@ func (v view) renderMembers(members []row, w, h int) []string {
 func (v view) membersTitle() string {
 	tree := &v.snap.Tree
 	phase := cmp.Or(tree.Phase, "no election yet")
-	if tree.Derived || tree.Error != "" {
+	if tree.Error != "" {
 		phase = cmp.Or(tree.Phase, "phase unknown")
 	}
 	title := v.paintTitle(cmp.Or(tree.Path, "–"))
