@@ -91,12 +91,7 @@ func (e *dedupExpirer) smallestDiskStart(ix *index.Index) record.Position {
 		return 0
 	}
 	applied, _ := ix.Applied()
-	start := applied - min(applied, record.Position(distance))
-	oldestLive, hasLive := ix.OldestLive()
-	if hasLive { // a move of a later ID would free nothing, and would leave garbage that causes compaction
-		return min(start, oldestLive)
-	}
-	return start
+	return applied - min(applied, record.Position(distance))
 }
 
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because

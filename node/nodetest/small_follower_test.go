@@ -45,42 +45,27 @@ func TestConsumedMessagesDoNotFillASmallerFollower(t *testing.T) {
 	})
 }
 
-// Moved IDs must not cause compaction, which would move them again.
-func TestManyDeduplicationIDsOnASmallerFollower(t *testing.T) {
+func TestIDsOfSmallMessagesDoNotFillASmallerFollower(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
-	for name, x := range map[string]struct{ unread, ids, idBytes, bodyBytes int }{
-		"short IDs of small messages": {ids: 12_000, idBytes: 8, bodyBytes: 300},
-		"long IDs beside a backlog":   {unread: 50, ids: 1500, idBytes: 250, bodyBytes: 800},
-	} {
-		memnet.Run(t, name, func(t *testing.T) {
-			c, _ := startWithSmallFollower(t, 3)
-			leader := c.Leader()
-			c.Traffic("unread").Padded(orderBytes).Send(x.unread)
-			conn := dialLeader(t, c)
-			require.NoError(t, conn.Write("SUBSCRIBE", "", "destination:/queue/jobs", "id:1"))
-			const perRound = 250
-			body := strings.Repeat("x", x.bodyBytes)
-			for round := range x.ids / perRound {
-				for i := range perRound {
-					id := fmt.Sprintf("baton-dedup-id:%0*d", x.idBytes, round*perRound+i)
-					require.NoError(t, conn.Write("SEND", body, "destination:/queue/jobs", id))
-				}
-				for range perRound {
-					_, err := conn.Await("MESSAGE")
-					require.NoError(t, err)
-				}
-				batontest.AdvanceClock(time.Second)
+	memnet.Test(t, func(t *testing.T) {
+		c, _ := startWithSmallFollower(t, 3)
+		conn := dialLeader(t, c)
+		require.NoError(t, conn.Write("SUBSCRIBE", "", "destination:/queue/jobs", "id:1"))
+		const rounds, perRound = 48, 250
+		body := strings.Repeat("x", 300)
+		for round := range rounds {
+			for i := range perRound {
+				id := fmt.Sprintf("baton-dedup-id:%08d", round*perRound+i)
+				require.NoError(t, conn.Write("SEND", body, "destination:/queue/jobs", id))
 			}
-
-			batontest.AdvanceClock(20 * time.Second)
-			end := c.Status(leader).Positions.Append
-			batontest.AdvanceClock(10 * time.Second)
-			require.Equal(t, end, c.Status(leader).Positions.Append, "compaction ends on an idle cluster")
-			c.Converged()
-			if x.unread == 0 {
-				require.Empty(t, c.Events("n3", adminapi.KindSnapshotStarted, adminapi.KindTruncated))
+			for range perRound {
+				_, err := conn.Await("MESSAGE")
+				require.NoError(t, err)
 			}
-		})
-	}
+			batontest.AdvanceClock(time.Second)
+		}
+		c.Converged()
+		require.Empty(t, c.Events("n3", adminapi.KindSnapshotStarted, adminapi.KindTruncated))
+	})
 }

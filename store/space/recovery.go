@@ -12,6 +12,5 @@ func (s State) MaxSnapshot() (bytes int64, known bool) {
 func (s State) RecoverySize(capacity int64) (bytes int64, reachable bool) {
 	follower := State{Segment: s.Segment, Free: capacity, Messages: s.Messages}
 	bytes = capacity - follower.Headroom()
-	compacted := s.Live + s.Live/8 + s.Dedup // a copy is larger than its original
-	return bytes, s != State{} && compacted+s.Segment <= bytes
+	return bytes, s != State{} && s.compactedSize()+s.Segment <= bytes
 }

@@ -65,9 +65,13 @@ func (s State) ToReclaim() int64 { return max(2*s.Headroom()-s.Free, 0) }
 // DedupDistance returns the distance in bytes from the end of the log beyond which deduplication IDs must be moved, so
 // that they do not retain more log than fits on the disk. limited is false if the disk has space.
 func (s State) DedupDistance() (bytes int64, limited bool) {
-	// The distance must exceed the size of all moves, or they would cause further moves.
-	return max(s.Headroom(), 2*s.Dedup), s.ToReclaim() > 0
+	// The distance must exceed the size of a compacted log. Otherwise compaction would cause moves, and their
+	// garbage would cause further compaction.
+	return max(s.Headroom(), s.compactedSize()), s.ToReclaim() > 0
 }
+
+// compactedSize returns the size of a copy of all queued messages and deduplication IDs. A copy is larger than its original.
+func (s State) compactedSize() int64 { return s.Live + s.Live/8 + s.Dedup }
 
 // garbage returns the bytes that only compaction or the consumption of older messages can free.
 func (s State) garbage() int64 { return s.Log - s.Obsolete - s.Live }
