@@ -247,7 +247,7 @@ func (p *appPlan) limitQueues(rng *rand.Rand) {
 }
 
 // drawHabits returns random habits for a worker of the next stage, which receives the given number of messages.
-// It omits the combinations that clients.md lists as unsafe.
+// It omits the combinations that clients.md and reference/flow-control.md list as unsafe.
 func (p *appPlan) drawHabits(rng *rand.Rand, s appStage, inputs int) appHabits {
 	h := appHabits{
 		Protocol:     oneOf(rng, "stomp", "jms"),

@@ -70,13 +70,13 @@ var keys = []Key{
 		field: bind(queueNameType, func(p *Policy) *string { return &p.DeadLetter.Queue }),
 		Description: "Name of the dead-letter queue. " +
 			"`{name}` stands for the source queue or topic, as in `\"DLQ.{name}\"`. " +
-			"See [One dead-letter queue per destination](../clients.md#one-dead-letter-queue-per-destination)",
+			"See [One dead-letter queue per destination](dead-letters.md#one-dead-letter-queue-per-destination)",
 	},
 	{
 		Name:  "dead-letter.expiry",
 		field: bind(durationType, func(p *Policy) *time.Duration { return &p.DeadLetter.TTL }),
 		Description: "Time to live of a dead letter; 0 means no expiry. " +
-			"See [Expiry of dead letters](../clients.md#expiry-of-dead-letters)",
+			"See [Expiry of dead letters](dead-letters.md#expiry-of-dead-letters)",
 	},
 	{
 		Name:        "dead-letter.expired",
@@ -106,7 +106,7 @@ var keys = []Key{
 	{
 		Name:        "limits.messages",
 		field:       bind(countType, func(p *Policy) *int64 { return &p.Limits.Messages }),
-		Description: "Number of messages at which a queue [blocks producers](../clients.md#workers-at-a-limit); 0 means no limit",
+		Description: "Number of messages at which a queue [blocks producers](flow-control.md#workers-at-a-limit); 0 means no limit",
 	},
 	{
 		Name:        "limits.bytes",
