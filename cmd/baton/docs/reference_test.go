@@ -112,7 +112,9 @@ func TestReferenceIsCurrent(t *testing.T) {
 			}
 			got, err := os.ReadFile(path)
 			require.NoError(t, err)
-			require.Equal(t, want, string(got), "%s is stale; run: go test ./cmd/baton/docs -update", path)
+			if string(got) != want {
+				t.Errorf("%s is stale; run: go test ./cmd/baton/docs -update", path)
+			}
 		})
 	}
 }
