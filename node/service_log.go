@@ -51,6 +51,11 @@ func (l *leadership) recordService(st repl.LeaderStatus, report stall.Report) {
 	n := l.n
 	blocked := report.Blocked || report.Stalled > 0 || st.Transferring || n.halt.Current() != nil
 	disk := n.store.MeasuredSpace().Within(n.store.Quorum())
+	fullNodes := disk.FullNodes()
+	if disk.Exhausted && !slices.Contains(fullNodes, n.cfg.ID) { // a write can fail although the disk reports free space
+		fullNodes = append(fullNodes, n.cfg.ID)
+		slices.Sort(fullNodes)
+	}
 	n.service.Observe(servicelog.Observation{
 		Accepting: l.isServing() && !blocked,
 		Commit:    st.Commit,
@@ -58,7 +63,7 @@ func (l *leadership) recordService(st repl.LeaderStatus, report stall.Report) {
 		Answered:  quorumAnswerTime(st.Followers, n.policy.Followers(st.Quorum.Replicas)),
 		Missing:   st.Quorum.Missing,
 		DiskFull:  disk.IsFull(),
-		FullNodes: disk.FullNodes(),
+		FullNodes: fullNodes,
 	})
 }
 
