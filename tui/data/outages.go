@@ -133,7 +133,7 @@ func (s *Snapshot) OutagesByAction() map[string][]time.Duration {
 	for _, o := range s.Outages {
 		r := o.FindRun(s.Failovers)
 		measured := !o.Ongoing && o.Accuracy == failover.Exact
-		if measured && r != nil && r.HasKnownFault() && !r.Compound && r.Automatic() {
+		if measured && r != nil && r.HasKnownFault() && !o.Predates(*r) && !r.Compound && r.Automatic() {
 			durations[r.Action] = append(durations[r.Action], o.Duration)
 		}
 	}

@@ -107,7 +107,7 @@ func explainMissingPhase(run failover.Run, phase int) string {
 	if run.Served() {
 		switch phase {
 		case failover.PhaseFirstReceipt:
-			return "The new leader is ready, but no producer has sent a message yet."
+			return "The new leader is ready, but the console has seen no confirmed send."
 		case failover.PhaseSuspected:
 			if run.HasKnownFault() {
 				return "No failure detection was needed, because the leader stepped down."

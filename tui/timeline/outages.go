@@ -68,7 +68,11 @@ func (d *drawing) drawHandover(m mark) {
 	}
 	old := d.laneOf(m.LeaderBefore)
 	if old != nil && run != nil && !run.Planned {
-		old.plot.write(m.x, d.Theme.Glyphs.Down, style.Bad)
+		x := m.x
+		if run.HasKnownFault() && m.Predates(*run) {
+			x = max(x, d.axis.columnOf(run.Fault))
+		}
+		old.plot.write(x, d.Theme.Glyphs.Down, style.Bad)
 	}
 	successor := d.laneOf(m.LeaderAfter)
 	if successor != nil {

@@ -25,13 +25,18 @@ func (o Outage) FindRun(runs []Run) *Run {
 // HasKnownFault reports whether the fault was injected or announced.
 func (r Run) HasKnownFault() bool { return r.Action != ActionSuspected && r.Action != ActionElection }
 
+// Predates reports whether the outage began so long before the fault of r that it has another cause.
+func (o Outage) Predates(r Run) bool {
+	const startTolerance = 2500 * time.Millisecond
+	return r.Fault.Sub(o.Start) >= startTolerance
+}
+
 // NameFaults replaces the cause of each outage with the injected fault of its election, such as "kill n2".
 // An outage that began long before that fault keeps its cause.
 func NameFaults(outages []Outage, runs []Run) {
-	const startTolerance = 2500 * time.Millisecond
 	for i, o := range outages {
 		r := o.FindRun(runs)
-		if r != nil && r.HasKnownFault() && r.Fault.Sub(o.Start) < startTolerance {
+		if r != nil && r.HasKnownFault() && !o.Predates(*r) {
 			outages[i].Cause = r.Cause
 			outages[i].Details = ""
 		}

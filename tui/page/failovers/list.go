@@ -101,7 +101,7 @@ func describeOutage(s *data.Snapshot, o failover.Outage) string {
 	}
 	switch o.Accuracy {
 	case failover.About:
-		text += " No running node saw the start."
+		text += " The start is estimated."
 	case failover.AtLeast:
 		text += " The outage may have started earlier."
 	}

@@ -328,7 +328,7 @@ func (v view) missingPhaseText(phase int) string {
 	case !v.run.Served() && phase > v.run.Running():
 		return "–"
 	case phase == failover.PhaseFirstReceipt:
-		return "no sends"
+		return "none seen"
 	case phase == failover.PhaseSuspected && v.run.HasKnownFault():
 		return "not needed"
 	}
