@@ -353,6 +353,28 @@ func TestCheckSubscriptions(t *testing.T) {
 	}
 }
 
+// A transacted message must reach the durable subscriptions that existed at its SEND.
+func TestCheckSubscriptionsOfTransactedSend(t *testing.T) {
+	const sentAt, committedAt = 10, 20
+	for name, c := range map[string]struct {
+		madeAt int
+		want   []string
+	}{
+		"subscription created before the send must receive the message": {sentAt - 5, []string{history.Lost}},
+		"subscription created after the send may miss the message":      {sentAt + 5, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := sent(sentAt, history.Done)
+			m.To = []string{topic}
+			commit(committedAt, history.Done, m)
+			s := &history.Subscription{Name: "s", Topic: topic, Made: op(c.madeAt, history.Done), Durable: true}
+			h := history.History{Messages: []*history.Message{m}, Subscriptions: []*history.Subscription{s}}
+			_, got := h.Check()
+			require.Equal(t, c.want, slices.Collect(maps.Keys(kinds(got))))
+		})
+	}
+}
+
 // The ACK of a non-durable subscriber is not replicated, so a stale leader can confirm it.
 func TestCheckStaleLeaderAckOfSubscriber(t *testing.T) {
 	for durable, want := range map[bool]map[string]int{false: {}, true: {history.TwoLeaders: 1}} {
