@@ -169,8 +169,9 @@ func (l *Log) checkBoundary(to record.Position) error {
 // so corrupt bytes are preserved too.
 func (l *Log) saveDiverged(from record.Position, pos record.Positions) error {
 	dir := filepath.Join(l.cfg.Dir, divergedDir)
-	if err := vfs.MkdirAll(l.cfg.FS, dir); err != nil {
-		return fmt.Errorf("create the directory for copies of truncated batches: %w", err)
+	err := prepareDivergedDir(l.cfg.FS, dir)
+	if err != nil {
+		return fmt.Errorf("prepare the directory for copies of truncated batches: %w", err)
 	}
 	name := fmt.Sprintf("%d-%016x-%016x%s", pos.Epoch, uint64(from), uint64(pos.Append), segmentExt)
 	return vfs.WriteFileFunc(l.cfg.FS, filepath.Join(dir, name), func(out vfs.File) error {
