@@ -35,7 +35,10 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		"to replay the failover",
 		"Sends are confirmed again",
 		`to restart n\d`,
-		"rejoined as a follower",
+		`catching up \d\d%|rejoined as a follower`,
+		"SIGKILL",
+		`kill n\d, the leader\?`,
+		`(?s)leader of epoch 3.*took over from`,
 	}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t),
@@ -45,8 +48,12 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
 		c.untilMatch(brings[i])
 	}
+	longestLogWon := strings.Contains(c.screen(), "It won because it had the longest log")
+	c.typed("U")
+	c.until("HEALTHY")
+
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
-	if !regexp.MustCompile(`(?s)copies what it missed.*rejoined as a follower`).MatchString(c.output()) {
+	if !longestLogWon {
 		c.typed("4") // the logs screen
 		c.until("catches up at full speed: the quorum needs this node")
 	}
