@@ -2,8 +2,6 @@ package wal
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,13 +16,13 @@ const divergedMax = 16
 var divergedName = regexp.MustCompile(`^(?:\d+|torn)-([0-9a-f]{16})-[0-9a-f]{16}\.log$`)
 
 // prepareDivergedDir creates dir, and deletes the copies with the lowest positions until one more copy is
-// allowed. It keeps all other files.
-func prepareDivergedDir(fsys vfs.FS, dir string) error {
-	err := vfs.MkdirAll(fsys, dir)
+// allowed. It keeps all other files. A failed deletion is only logged.
+func prepareDivergedDir(cfg Config, dir string) error {
+	err := vfs.MkdirAll(cfg.FS, dir)
 	if err != nil {
 		return err
 	}
-	entries, err := fsys.List(dir)
+	entries, err := cfg.FS.List(dir)
 	if err != nil {
 		return err
 	}
@@ -35,9 +33,9 @@ func prepareDivergedDir(fsys vfs.FS, dir string) error {
 	slices.SortFunc(copies, func(a, b vfs.Info) int { return cmp.Compare(position(a), position(b)) })
 
 	for len(copies) >= divergedMax {
-		err = fsys.Remove(filepath.Join(dir, copies[0].Name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an operator may delete copies at any time
-			return err
+		err = cfg.FS.Remove(filepath.Join(dir, copies[0].Name))
+		if err != nil {
+			cfg.Logger.Warn("cannot delete an old copy of truncated batches", "error", err)
 		}
 		copies = copies[1:]
 	}

@@ -2,6 +2,8 @@ package wal_test
 
 import (
 	"fmt"
+	"io/fs"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,5 +40,23 @@ func TestOldDivergedCopiesAreDeleted(t *testing.T) {
 		}
 		newest := copies[max(0, len(copies)-kept):]
 		require.ElementsMatch(t, append([]string{otherFile}, newest...), got)
+	}
+}
+
+// protectedCopiesFS refuses to delete the files in diverged/.
+type protectedCopiesFS struct{ vfs.FS }
+
+func (p protectedCopiesFS) Remove(name string) error {
+	if strings.Contains(name, "diverged") {
+		return fs.ErrPermission
+	}
+	return p.FS.Remove(name)
+}
+
+func TestUndeletableCopyDoesNotStopTheLog(t *testing.T) {
+	l, _ := open(t, protectedCopiesFS{vfstest.NewMem()})
+	for epoch := record.Epoch(1); epoch <= 20; epoch++ {
+		at := fill(t, l, epoch, 2, 100)
+		require.NoError(t, l.TruncateTo(at[1]))
 	}
 }

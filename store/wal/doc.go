@@ -65,7 +65,8 @@
 //
 // [Log.TruncateTo] copies the removed batches to DIR/diverged/<epoch>-<from>-<to>.log. The name
 // contains the decimal epoch of the last batch and two positions formatted as %016x. [Open] copies
-// a torn tail to DIR/diverged/torn-<from>-<to>.log. The directory keeps the newest 16 copies.
+// a torn tail to DIR/diverged/torn-<from>-<to>.log. Before a copy is added, all but the 15 copies
+// with the highest positions are deleted.
 //
 // # Preallocation and full disks
 //

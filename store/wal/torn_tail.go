@@ -326,7 +326,7 @@ func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
 	dir := filepath.Join(cfg.Dir, divergedDir)
 	from := t.From.Position
 	path := filepath.Join(dir, fmt.Sprintf("torn-%016x-%016x%s", uint64(from), uint64(from)+uint64(t.Bytes), segmentExt))
-	err := prepareDivergedDir(cfg.FS, dir)
+	err := prepareDivergedDir(cfg, dir)
 	if err == nil {
 		err = vfs.WriteFileFunc(cfg.FS, path, func(out vfs.File) error {
 			_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(s.file, s.offset(from), t.Bytes))

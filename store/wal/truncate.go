@@ -169,7 +169,7 @@ func (l *Log) checkBoundary(to record.Position) error {
 // so corrupt bytes are preserved too.
 func (l *Log) saveDiverged(from record.Position, pos record.Positions) error {
 	dir := filepath.Join(l.cfg.Dir, divergedDir)
-	err := prepareDivergedDir(l.cfg.FS, dir)
+	err := prepareDivergedDir(l.cfg, dir)
 	if err != nil {
 		return fmt.Errorf("prepare the directory for copies of truncated batches: %w", err)
 	}
