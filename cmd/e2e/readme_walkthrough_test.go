@@ -53,8 +53,11 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	c.until("HEALTHY")
 
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
+	// The kill also ends the limit, so data in transit can arrive before the election.
 	if !longestLogWon {
 		c.typed("4") // the logs screen
+		c.until("from INFO up")
+		c.typed("/speed\r") // later lines have moved the event off the screen
 		c.until("catches up at full speed: the quorum needs this node")
 	}
 }
