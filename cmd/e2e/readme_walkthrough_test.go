@@ -51,10 +51,12 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	longestLogWon := strings.Contains(c.screen(), "It won because it had the longest log")
 	c.typed("U")
 	c.until("HEALTHY")
+	c.until("rejoined as a follower")
+	catchUpWasShown := regexp.MustCompile(`(?s)copies what it missed.*rejoined as a follower`).MatchString(c.output())
 
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
 	// The kill also ends the limit, so data in transit can arrive before the election.
-	if !longestLogWon {
+	if !catchUpWasShown || !longestLogWon {
 		c.typed("4") // the logs screen
 		c.until("from INFO up")
 		c.typed("/speed\r") // later lines have moved the event off the screen
