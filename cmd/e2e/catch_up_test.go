@@ -13,6 +13,7 @@ import (
 	"baton/demo/control"
 	"baton/demo/fault"
 	"baton/demo/load"
+	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/local"
 )
@@ -172,4 +173,41 @@ func TestCatchUpLimitEndsEarly(t *testing.T) {
 	d.do(fault.CatchUpLimit, "")
 	d.do("wipe", node)
 	require.False(t, hasLimit(), "the limit is off")
+}
+
+// A limited link buffers the log that the follower lacks. That data must not arrive after the leader has died.
+func TestLeaderKilledDuringCatchUpLeavesUnequalLogs(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	t.Parallel()
+	d := launchWatchedDemo(t)
+	down := d.untilHealthy().Leader
+	d.do("kill", down)
+	for range 12 / batontest.ExhaustiveStride(3) {
+		before := d.until("two nodes serve", func(s *data.Snapshot) bool {
+			return hasLeaderStatus(s) && s.Leader != down && s.Quorum.InSync == 2
+		})
+		d.do("start", down)
+		d.until("the catch-up begins", func(s *data.Snapshot) bool {
+			return !d.c.CatchUpEnd(down).IsZero() || s.Health == data.HealthHealthy
+		})
+		isLimited := !d.c.CatchUpEnd(down).IsZero() // a busy machine can delay the other follower, which lifts the limit
+		down = before.Leader
+		d.do("kill", down)
+
+		var election adminapi.Event
+		await(t, "a node wins the election", func() bool {
+			events, _ := d.c.Events(0)
+			for _, e := range events {
+				if e.Kind == adminapi.KindElected && e.Epoch > before.Epoch {
+					election = e
+					return true
+				}
+			}
+			return false
+		})
+		t.Logf("limited: %t, election: %s", isLimited, election.Text)
+		if isLimited {
+			require.Contains(t, []string{"longest_log", "newest_epoch"}, election.Fields["rule"])
+		}
+	}
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // TestReadmeConsoleWalkthrough presses the keys of the README's section "Watch a failover" in a new demo,
-// and checks the screen after each key.
+// and checks the screen after each key. TestLeaderKilledDuringCatchUpLeavesUnequalLogs checks who wins
+// the second election.
 func TestReadmeConsoleWalkthrough(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	t.Parallel()
@@ -48,18 +49,19 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
 		c.untilMatch(brings[i])
 	}
-	longestLogWon := strings.Contains(c.screen(), "It won because it had the longest log")
+	prompts := regexp.MustCompile(`kill (n\d), the leader\?`).FindAllStringSubmatch(c.output(), -1)
+	require.NotEmpty(t, prompts)
+	killed := prompts[len(prompts)-1][1]
 	c.typed("U")
 	c.until("HEALTHY")
 	c.until("rejoined as a follower")
 	catchUpWasShown := regexp.MustCompile(`(?s)copies what it missed.*rejoined as a follower`).MatchString(c.output())
 
 	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
-	// The kill also ends the limit, so data in transit can arrive before the election.
-	if !catchUpWasShown || !longestLogWon {
+	if !catchUpWasShown {
 		c.typed("4") // the logs screen
 		c.until("from INFO up")
 		c.typed("/speed\r") // later lines have moved the event off the screen
-		c.until("catches up at full speed: the quorum needs this node")
+		c.until(killed + " catches up at full speed: the quorum needs this node")
 	}
 }

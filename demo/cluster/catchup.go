@@ -92,6 +92,7 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	m.limitMu.Lock() // waits until the limit of the previous process has ended
 	c.setLimit(m, handshakeRate, time.Time{})
 	release := func() {
+		c.resetLinksToDeadNodes(m)
 		c.setLimit(m, 0, time.Time{}) // no limit
 		m.limitMu.Unlock()
 	}
@@ -199,6 +200,17 @@ func (c *Cluster) setLimit(m *member, rate float64, end time.Time) {
 	for l, p := range c.links() {
 		if l.from == m.name { // a follower opens the connection, so the log arrives in the replies
 			p.LimitReplies(rate)
+		}
+	}
+}
+
+// resetLinksToDeadNodes discards the data that a node's links have buffered from processes that have exited.
+// Otherwise the end of the limit would let the node complete its catch-up from a dead leader.
+func (c *Cluster) resetLinksToDeadNodes(m *member) {
+	for _, other := range c.members() {
+		p := c.links()[link{from: m.name, to: other.name}]
+		if p != nil && !other.proc.Status().State.Alive() {
+			p.ResetConnections()
 		}
 	}
 }
