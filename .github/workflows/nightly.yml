@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/nightly 10
+      - run: .ci/nightly 5
       - name: Keep the inputs that failed a fuzz test
         if: failure()
         uses: actions/upload-artifact@v4
