@@ -120,7 +120,6 @@ func RunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			logCronTimeZone(cfg)
 
 			limitHeap(cfg.Limits)
 			cfg.FS = selectFileSystem(ctx, cfg, s.drillFile)
@@ -241,6 +240,7 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		return startupError(err)
 	}
 	running.Store(n)
+	logCronTimeZone(cfg)
 
 	if err := notifySystemd("READY=1"); err != nil {
 		cfg.Logger.Warn("cannot notify the service manager", "error", err)
