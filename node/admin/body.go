@@ -48,20 +48,32 @@ func (s *fieldState) UnmarshalJSON(value []byte) error {
 
 // describeJSONError returns the text of a decoding error without the names of Go types.
 func describeJSONError(err error) string {
+	// Go 1.27 wraps this error in an UnmarshalTypeError, so this case must be first.
+	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return "the field body_base64 is not valid base64"
+	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if e.Field == "" {
 			return "expected a JSON object"
 		}
-		name := e.Field[strings.LastIndex(e.Field, ".")+1:] // the path includes the names of embedded structs
-		return fmt.Sprintf("the field %s needs %s", name, describeJSONType(e.Type))
-	}
-	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return "the field body_base64 is not valid base64"
+		return fmt.Sprintf("the field %s needs %s", lastFieldName(e.Field), describeJSONType(e.Type))
 	}
 	if errors.Is(err, io.EOF) {
 		return "the body is empty: send a JSON object"
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")
+}
+
+// lastFieldName returns the last name in the path of a [json.UnmarshalTypeError]. The path includes the names of
+// embedded structs in Go 1.26, and the indexes of list elements in Go 1.27.
+func lastFieldName(path string) string {
+	for _, element := range slices.Backward(strings.Split(path, ".")) {
+		isIndex := strings.Trim(element, "0123456789") == ""
+		if !isIndex {
+			return element
+		}
+	}
+	return path
 }
 
 // describeJSONType names the JSON values that decode into t.

@@ -30,6 +30,8 @@ func TestParseRejectsInvalidLines(t *testing.T) {
 		`{"body":"x","body_type":"map"}`:     "must be text, bytes",
 		`{"body":"x","body_type":"none"}`:    "the body is not empty",
 
+		`{"body":"","headers":{"a/b":1}}`:                                 "headers cannot hold a JSON number",
+		`{"body":"","property_types":{"\u001b":[]}}`:                      "property_types cannot hold a JSON array",
 		`{"body":"","headers":{"":"x"}}`:                                  "has no name",
 		`{"body":"","headers":{"a":"\u0000"}}`:                            "contains NUL",
 		`{"body":"","headers":{"baton-property-type":"x"}}`:               "needs an entry in property_types",
