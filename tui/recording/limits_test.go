@@ -24,7 +24,8 @@ const keyFrame = `{"key":true}` + "\n"
 // craft writes a recording that consists of a header and the given lines, and returns its path.
 func craft(t *testing.T, lines string) string {
 	var file bytes.Buffer
-	zip := gzip.NewWriter(&file)
+	zip, err := gzip.NewWriterLevel(&file, gzip.BestCompression) // the ratio of the default level depends on the Go release
+	require.NoError(t, err)
 	fmt.Fprintln(zip, `{"format":"baton recording","version":9}`)
 	fmt.Fprint(zip, lines)
 	require.NoError(t, zip.Close())
