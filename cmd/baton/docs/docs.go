@@ -8,7 +8,9 @@ import (
 	"strings"
 )
 
-//go:embed *.md */*.md
+// The patterns exclude hidden files, such as the lock files of editors.
+//
+//go:embed [^.]*.md [^.]*/[^.]*.md
 var files embed.FS
 
 // BrowserExample is the web page that the demo serves. It must not be modified.

@@ -29,7 +29,7 @@ import (
 	"baton/zkclient/resolver"
 )
 
-//go:embed deploy/*.tmpl
+//go:embed deploy/[^.]*.tmpl
 var deployFiles embed.FS
 
 // deployment is the data for the templates of baton deploy.
