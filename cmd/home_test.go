@@ -1,10 +1,15 @@
 package cmd
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"baton/cmd/batontest"
 )
 
 // homePackage is the only package that locates the user's files.
@@ -63,6 +68,23 @@ func TestTestsUseATemporaryHomeDirectory(t *testing.T) {
 			t.Errorf("the tests of %s can reach the user's files: call batontest.RunInTempHome(m) in TestMain", dir)
 		}
 	}
+}
+
+// RunInTempHome unsets a variable that is missing from the list. A test that needs it would skip without an error.
+func TestVariablesOfTheTestsAreKept(t *testing.T) {
+	// The name is a constant, or an argument of a function that reads the environment.
+	variable := regexp.MustCompile(`(?:= |Getenv\(|LookupEnv\(|RunSeeds\(.*)"(BATON_\w+)"`)
+	_, files := load(t)
+	var used []string
+	for _, f := range files {
+		if f.test && below(f.dir, "cmd") || !f.test && isTestSupport(f.dir) {
+			for _, match := range variable.FindAllStringSubmatch(f.text, -1) {
+				used = append(used, match[1])
+			}
+		}
+	}
+	slices.Sort(used)
+	assert.Equal(t, slices.Compact(used), batontest.TestVariables, "update batontest.TestVariables")
 }
 
 // dependencies returns dir and all packages that it imports, directly or indirectly.

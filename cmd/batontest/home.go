@@ -7,25 +7,45 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
-// selectors lists the environment variables that lead a command to one of the user's clusters or files.
-var selectors = []string{
-	"BATON_CLUSTER",
-	"BATON_CONFIG",
-	"BATON_DATA_DIR",
-	"BATON_ENDPOINTS",
-	"BATON_RECORD",
-	"BATON_RECORD_DIR",
-	"BATON_URI",
-	"BATON_USERS",
-	"BATON_ZK",
+// TestVariables lists the BATON_ environment variables that [RunInTempHome] keeps, because they control the tests.
+// "go test ./cmd" checks that the list is complete.
+var TestVariables = []string{
+	"BATON_APPLICATION_SECONDS",
+	"BATON_BINARY_UNDER_TEST",
+	"BATON_BLACKBOX_SECONDS",
+	"BATON_CHILD_TEST",
+	"BATON_COMPARE_FAILOVER",
+	"BATON_EARLIER",
+	"BATON_EXHAUSTIVE",
+	"BATON_FAILOVER_ROUNDS",
+	"BATON_JAVA8",
+	"BATON_JMS",
+	"BATON_MANUAL",
+	"BATON_ORIGINAL",
+	"BATON_PAUSE_MAX",
+	"BATON_REPETITIONS",
+	"BATON_REQUIRE_CLIENTS",
+	"BATON_REQUIRE_DEPLOY",
+	"BATON_REQUIRE_ZOOKEEPER",
+	"BATON_SEED",
+	"BATON_STOMPIT",
+	"BATON_STOMP_PY",
+	"BATON_TESTS",
+	"BATON_TEST_CLUSTER",
+	"BATON_TEST_PORTS",
+	"BATON_TEST_RELAXING",
+	"BATON_ZOOKEEPERD",
 }
 
 // RunInTempHome runs the tests with an empty temporary home directory, which child processes inherit.
-// It removes the directory, and returns the exit code of the tests. The tests therefore cannot reach the
-// user's contexts, recordings and running demos. Every package whose tests can run a Baton command needs
-// this function, and "go test ./cmd" checks that:
+// It unsets every BATON_ variable that is not in [TestVariables]. The tests therefore cannot reach the
+// user's settings, contexts, recordings and running demos. It removes the directory, and returns the exit code
+// of the tests. Every package whose tests can run a Baton command needs this function, and "go test ./cmd"
+// checks that:
 //
 //	func TestMain(m *testing.M) { os.Exit(batontest.RunInTempHome(m)) }
 func RunInTempHome(m interface{ Run() int }) int {
@@ -43,7 +63,7 @@ func RunInTempHome(m interface{ Run() int }) int {
 	return m.Run()
 }
 
-// setHome points HOME and the XDG variables to the given directory, unsets the selectors, and disables
+// setHome points HOME and the XDG variables to the given directory, unsets the user's settings, and disables
 // Go telemetry. It keeps the paths of the Go toolchain.
 func setHome(home string) error {
 	env, err := goPaths()
@@ -60,8 +80,11 @@ func setHome(home string) error {
 	for name, value := range env {
 		err = errors.Join(err, os.Setenv(name, value))
 	}
-	for _, name := range selectors {
-		err = errors.Join(err, os.Unsetenv(name))
+	for _, variable := range os.Environ() {
+		name, _, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, "BATON_") && !slices.Contains(TestVariables, name) {
+			err = errors.Join(err, os.Unsetenv(name))
+		}
 	}
 	if err != nil {
 		return err

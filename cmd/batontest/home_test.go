@@ -19,14 +19,18 @@ type suite func() int
 
 func (s suite) Run() int { return s() }
 
-func TestRunHidesTheFilesOfTheUser(t *testing.T) {
+func TestRunHidesTheFilesAndSettingsOfTheUser(t *testing.T) {
 	buildCache := func() string {
 		out, err := exec.Command("go", "env", "GOCACHE").Output()
 		require.NoError(t, err)
 		return string(out)
 	}
 	require.NoError(t, cli.SetCurrentContext("prod"))
-	t.Setenv("BATON_CLUSTER", "prod")
+	settings := []string{"BATON_CLUSTER", "BATON_OUTPUT", "BATON_FUTURE_SETTING"}
+	for _, name := range settings {
+		t.Setenv(name, "prod")
+	}
+	t.Setenv("BATON_JMS", "jars")
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME"} {
 		t.Setenv(name, os.Getenv(name)) // restores the variable for the next test
 	}
@@ -37,7 +41,10 @@ func TestRunHidesTheFilesOfTheUser(t *testing.T) {
 		home = os.Getenv("HOME")
 		require.NotEqual(t, userHome, home)
 		require.Empty(t, cli.CurrentContext())
-		require.Empty(t, os.Getenv("BATON_CLUSTER"))
+		for _, name := range settings {
+			require.Empty(t, os.Getenv(name), name)
+		}
+		require.Equal(t, "jars", os.Getenv("BATON_JMS"))
 		state, err := cli.StateDir()
 		require.NoError(t, err)
 		require.True(t, strings.HasPrefix(state, filepath.Clean(home)), state)
