@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +15,8 @@ import (
 
 // homePackage is the only package that locates the user's files.
 const homePackage = "cmd/internal/cli"
+
+func TestMain(m *testing.M) { os.Exit(batontest.RunInTempHome(m)) }
 
 // The directories of package os differ between platforms, so the manual could not name them.
 func TestOnlyOneFunctionLocatesTheHomeDirectory(t *testing.T) {

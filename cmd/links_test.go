@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
 )
 
 var (
@@ -45,13 +46,9 @@ func TestMarkdownLinksResolveAndUseEveryPicture(t *testing.T) {
 		}
 		return cache[file]
 	}
-	err := filepath.WalkDir("..", func(file string, d fs.DirEntry, err error) error {
-		if err == nil && (d.Name() == ".git" || d.Name() == "node_modules") && d.IsDir() {
-			return fs.SkipDir
-		}
-		if err != nil || filepath.Ext(file) != ".md" {
-			return err
-		}
+	pages, err := batontest.ProjectFiles("..", ".md")
+	require.NoError(t, err)
+	for _, file := range pages {
 		for _, m := range markdownLink.FindAllStringSubmatch(readProse(t, file), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
@@ -68,12 +65,11 @@ func TestMarkdownLinksResolveAndUseEveryPicture(t *testing.T) {
 				t.Errorf("%s: link %s: the heading does not exist", file, m[1])
 			}
 		}
-		return nil
-	})
-	require.NoError(t, err)
+	}
 
-	pictures, err := filepath.Glob("../tui/pictures/*.*")
+	pictures, err := batontest.ProjectFiles("..", ".gif", ".png", ".svg")
 	require.NoError(t, err)
+	pictures = slices.DeleteFunc(pictures, func(picture string) bool { return filepath.Base(filepath.Dir(picture)) != "pictures" })
 	require.NotEmpty(t, pictures)
 	for _, picture := range pictures {
 		assert.True(t, linked[picture], "no page shows %s", picture)

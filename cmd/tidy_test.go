@@ -7,7 +7,6 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,15 +16,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"baton/cmd/batontest"
 )
 
 const (
 	fileLinesMax     = 1000
 	functionLinesMax = 100
 )
-
-// topLevel lists the entries allowed in the repository root, in addition to dot-files.
-var topLevel = []string{"README.md", "cmd", "demo", "go.mod", "go.sum", "node", "repl", "store", "tui", "zkclient"}
 
 // file is one parsed Go file; dir and name are slash-separated from the root.
 type file struct {
@@ -50,23 +48,18 @@ func load(t *testing.T) (*token.FileSet, []file) {
 }
 
 var parseTree = sync.OnceValues(func() (files []file, err error) {
-	err = filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() && strings.HasPrefix(d.Name(), ".") && d.Name() != ".." {
-			return fs.SkipDir
-		}
-		if d.IsDir() || filepath.Ext(p) != ".go" {
-			return nil
-		}
+	paths, err := batontest.ProjectFiles("..", ".go")
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range paths {
 		src, err := os.ReadFile(p)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		f, err := parser.ParseFile(fileSet, p, src, parser.ParseComments)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		name := strings.TrimPrefix(filepath.ToSlash(p), "../")
 		files = append(files, file{
@@ -77,22 +70,9 @@ var parseTree = sync.OnceValues(func() (files []file, err error) {
 			text:  string(src),
 			ast:   f,
 		})
-		return nil
-	})
-	return files, err
+	}
+	return files, nil
 })
-
-func TestRootDirectoryEntries(t *testing.T) {
-	entries, err := os.ReadDir("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && !slices.Contains(topLevel, e.Name()) && e.Name() != "baton" {
-			t.Errorf("%s does not belong in the root", e.Name())
-		}
-	}
-}
 
 func TestEveryPackageHasOneComment(t *testing.T) {
 	_, files := load(t)

@@ -135,7 +135,7 @@ func checkHAProxy(t *testing.T, dir, address string) {
 func requireMetricsExist(t *testing.T, source, text string) {
 	t.Helper()
 	var names strings.Builder
-	files, err := filepath.Glob(filepath.Join(source, "..", "..", "node", "admin", "metrics", "*.go"))
+	files, err := filepath.Glob(filepath.Join(source, "..", "..", "node", "admin", "metrics", "[^.]*.go"))
 	require.NoError(t, err)
 	for _, f := range files {
 		b, err := os.ReadFile(f)

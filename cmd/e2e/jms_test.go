@@ -53,7 +53,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	if _, err := exec.LookPath("javac"); err != nil {
 		missing(t, "javac is not installed: %v", err)
 	}
-	sources, err := filepath.Glob(filepath.Join(dir, "*.java"))
+	sources, err := filepath.Glob(filepath.Join(dir, "[^.]*.java"))
 	require.NoError(t, err)
 	made := t.TempDir()
 	classpath := filepath.Join(jars, "*")

@@ -25,7 +25,7 @@ var (
 	limitOfAWait = regexp.MustCompile(`--timeout|--wait-timeout|--wait=false`)
 )
 
-// forEachSection calls f for each section of the pages that match a pattern, such as "operations/*.md".
+// forEachSection calls f for each section of the pages that match a pattern, such as "operations/[^.]*.md".
 func forEachSection(t *testing.T, pattern string, f func(name, section string)) {
 	t.Helper()
 	pages, err := fs.Glob(os.DirFS(docsDir), pattern)
@@ -40,7 +40,7 @@ func forEachSection(t *testing.T, pattern string, f func(name, section string)) 
 
 // A procedure is a section that has commands in numbered steps, or that starts with a block of variables.
 func TestProceduresNeedNoEditsAfterTheFirstBlock(t *testing.T) {
-	forEachSection(t, "operations/*.md", func(name, section string) {
+	forEachSection(t, "operations/[^.]*.md", func(name, section string) {
 		blocks := slices.DeleteFunc(codeBlocks(section), func(b codeBlock) bool { return b.language != "sh" })
 		var variables []string
 		if len(blocks) > 0 {
@@ -76,7 +76,7 @@ func checkGuard(t *testing.T, name, block string, variables []string) {
 }
 
 func TestProceduresNeverWaitWithoutALimit(t *testing.T) {
-	forEachSection(t, "operations/*.md", func(name, section string) {
+	forEachSection(t, "operations/[^.]*.md", func(name, section string) {
 		script := shellScript(section)
 		bounded := len(countedLoop.FindAllString(script, -1)) + len(timedLoop.FindAllString(script, -1))
 		assert.Len(t, loopStart.FindAllString(script, -1), bounded, "%s has a loop without a limit", name)
@@ -95,7 +95,7 @@ var nodeDirectoryCopy = regexp.MustCompile(`scp "\$\w+/\$\w+/"\*|scp -r \S+ \S+/
 // therefore still have a permission that was removed.
 func TestProceduresInstallTheCurrentUsersFile(t *testing.T) {
 	copies := 0
-	forEachSection(t, "operations/*.md", func(name, section string) {
+	forEachSection(t, "operations/[^.]*.md", func(name, section string) {
 		for _, block := range codeBlocks(section) {
 			at := nodeDirectoryCopy.FindStringIndex(block.text)
 			if at == nil {
@@ -114,7 +114,7 @@ var backupRedirection = regexp.MustCompile(`backup create - [^>\n]*> *(\S+)`)
 // The shell truncates a file before the command runs, so a failed backup would destroy an earlier one.
 func TestProceduresKeepAnEarlierBackup(t *testing.T) {
 	backups := 0
-	forEachSection(t, "operations/*.md", func(name, section string) {
+	forEachSection(t, "operations/[^.]*.md", func(name, section string) {
 		for _, match := range backupRedirection.FindAllStringSubmatch(shellScript(section), -1) {
 			backups++
 			assert.Contains(t, match[1], ".part", name)

@@ -403,7 +403,7 @@ func describeImport() (list []importSection) {
 
 // readSource returns the non-test Go source of a directory below the module root.
 func readSource(t *testing.T, dir string) string {
-	names, err := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
+	names, err := filepath.Glob(filepath.Join("../../..", dir, "[^.]*.go"))
 	require.NoError(t, err)
 	var source strings.Builder
 	for _, name := range names {

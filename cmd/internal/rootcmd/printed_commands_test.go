@@ -5,10 +5,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/baton/docs"
+	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/health"
@@ -122,19 +121,19 @@ func checkMention(root *cobra.Command, words []string) error {
 func TestPrintedCommandsInTheSourceExist(t *testing.T) {
 	root := NewTree()
 	checked := 0
-	err := filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, err error) error {
-		isProgram := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, "testdata")
-		if err != nil || !isProgram {
-			return err
+	paths, err := batontest.ProjectFiles("../../..", ".go")
+	require.NoError(t, err)
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") || strings.Contains(path, "testdata") {
+			continue
 		}
 		source, err := os.ReadFile(path)
-		if err != nil || !strings.Contains(string(source), "baton ") && !strings.Contains(path, "problem") {
-			return err
+		require.NoError(t, err)
+		if !strings.Contains(string(source), "baton ") && !strings.Contains(path, "problem") {
+			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
+		require.NoError(t, err)
 		for _, text := range textsIn(file) {
 			for _, match := range printedCommand.FindAllStringSubmatch(text, -1) {
 				line := "baton" + match[2]
@@ -147,9 +146,7 @@ func TestPrintedCommandsInTheSourceExist(t *testing.T) {
 				}
 			}
 		}
-		return nil
-	})
-	require.NoError(t, err)
+	}
 	require.Greater(t, checked, 300)
 }
 

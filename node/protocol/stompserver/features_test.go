@@ -14,7 +14,7 @@ import (
 // testsIn returns the names of the tests of a package of this repository.
 func testsIn(t *testing.T, pkg string) map[string]bool {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join("..", "..", "..", filepath.FromSlash(pkg), "*_test.go"))
+	files, err := filepath.Glob(filepath.Join("..", "..", "..", filepath.FromSlash(pkg), "[^.]*_test.go"))
 	require.NoError(t, err)
 	declared := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	names := map[string]bool{}
