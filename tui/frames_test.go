@@ -166,7 +166,7 @@ func recordRandomFaults(t *testing.T) (path, output string) {
 
 	home := t.TempDir()
 	binary := filepath.Join(home, "baton")
-	built, err := exec.Command("go", "build", "-o", binary, "../cmd/baton").CombinedOutput()
+	built, err := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "../cmd/baton").CombinedOutput()
 	require.NoError(t, err, "%s", built)
 	dir, err := os.MkdirTemp("", "baton-frames-")
 	require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/zkclient"
 )
 
@@ -50,6 +51,6 @@ func TestParseServers(t *testing.T) {
 
 func TestResolve(t *testing.T) {
 	require.NoError(t, zkclient.Resolve(t.Context(), []string{"name with spaces:1", "[::1]"}))
-	err := zkclient.Resolve(t.Context(), []string{"nowhere.invalid:2181"})
-	require.ErrorContains(t, err, "cannot resolve any ZooKeeper server (lookup nowhere.invalid")
+	err := zkclient.Resolve(t.Context(), []string{batontest.UnresolvableHost + ":2181"})
+	require.ErrorContains(t, err, "cannot resolve any ZooKeeper server (lookup "+batontest.UnresolvableHost)
 }

@@ -42,7 +42,8 @@ func TestHelpDoesNotWaitForUnresponsiveTerminal(t *testing.T) {
 
 func TestInvalidUsageIsRejected(t *testing.T) {
 	open := filepath.Join(t.TempDir(), "secret")
-	require.NoError(t, os.WriteFile(open, []byte("x"), 0o644))
+	require.NoError(t, os.WriteFile(open, []byte("x"), 0o600))
+	require.NoError(t, os.Chmod(open, 0o644)) // the umask does not apply to Chmod
 	for _, c := range []struct {
 		args string
 		says string

@@ -54,7 +54,7 @@ var tours = map[string]func(t *testing.T) func(addresses, prefix string) *exec.C
 	},
 	"go-stomp": func(t *testing.T) func(string, string) *exec.Cmd {
 		bin := filepath.Join(t.TempDir(), "tour")
-		out, err := exec.Command("go", "build", "-o", bin, filepath.Join("testdata", "tour.go")).CombinedOutput()
+		out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, filepath.Join("testdata", "tour.go")).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return func(addresses, prefix string) *exec.Cmd { return exec.Command(bin, addresses, prefix) }
 	},

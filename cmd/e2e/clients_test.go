@@ -108,7 +108,7 @@ func nodeExample(t *testing.T) example {
 
 func goExample(t *testing.T) example {
 	bin := filepath.Join(t.TempDir(), "tasks")
-	out, err := exec.Command("go", "build", "-o", bin, examplePath(t, "go")).CombinedOutput()
+	out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, examplePath(t, "go")).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return example{command: func(role string) *exec.Cmd { return exec.Command(bin, role) }}
 }

@@ -52,13 +52,13 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	code, err := func() (int, error) {
-		dir, err := os.MkdirTemp("", "baton-command-")
+		dir, err := os.MkdirTemp(os.Getenv("GOTMPDIR"), "baton-command-") // TMPDIR can be mounted with noexec
 		if err != nil {
 			return 1, err
 		}
 		defer os.RemoveAll(dir)
 		bin := filepath.Join(dir, "baton")
-		if out, err := exec.Command("go", "build", "-o", bin, "../baton").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "../baton").CombinedOutput(); err != nil {
 			return 1, fmt.Errorf("build the command: %w\n%s", err, out)
 		}
 		if err := os.Setenv(builtAs, bin); err != nil {

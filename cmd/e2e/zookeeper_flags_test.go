@@ -91,6 +91,7 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 // A command reports an unresolvable host name immediately. This includes the demo, whose nodes reach
 // ZooKeeper through a proxy.
 func TestUnresolvableZooKeeperHostFailsFast(t *testing.T) {
-	baton(t, "", "status", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
-	baton(t, "", "demo", "--headless", "--zk", "nowhere.invalid").refused(t, 3, "lookup nowhere.invalid")
+	host := batontest.UnresolvableHost
+	baton(t, "", "status", "--zk", host).refused(t, 3, "lookup "+host)
+	baton(t, "", "demo", "--headless", "--zk", host).refused(t, 3, "lookup "+host)
 }

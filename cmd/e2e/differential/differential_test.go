@@ -65,7 +65,7 @@ func TestRandomProgramsBehaveAsOnActiveMQ(t *testing.T) {
 	seed := batontest.Seed(t)
 	agent := startAgent(t, []string{"jakarta", "javax"}[seed&1])
 	binary := filepath.Join(t.TempDir(), "baton")
-	runCommand(t, "go", "build", "-o", binary, "../../baton")
+	runCommand(t, "go", "build", "-buildvcs=false", "-o", binary, "../../baton")
 
 	count := cmp.Or(*programs, 8/batontest.ExhaustiveStride(2)*len(families))
 	numbers := map[setup][]int{}
