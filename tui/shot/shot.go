@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"github.com/charmbracelet/x/ansi"
+
+	_ "baton/tui/earlyterm" // makes the width of a symbol independent of the environment
 )
 
 // Options configures a picture. The zero value gives a dark screen that is as large as its text.

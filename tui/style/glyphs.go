@@ -1,5 +1,7 @@
 package style
 
+import _ "baton/tui/earlyterm" // makes the width of a symbol independent of the environment
+
 // Glyphs holds the symbols of a theme. Each symbol is exactly one cell wide.
 type Glyphs struct {
 	Leader, Follower, CatchUp, Elected, Down, Paused, Unknown, Starting string

@@ -1,6 +1,8 @@
 package style_test
 
 import (
+	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/charmbracelet/x/ansi"
@@ -74,6 +76,14 @@ func TestDetect(t *testing.T) {
 			require.Equal(t, []any{c.level, c.light, c.ascii}, []any{th.Level, th.Light, th.ASCII})
 		})
 	}
+}
+
+// Package ansi reads the variable during package initialization, so the test needs a new process.
+func TestGlyphsIgnoreEastAsianWidth(t *testing.T) {
+	cmd := exec.Command(os.Args[0], "-test.run=^TestGlyphsAreOneCell$")
+	cmd.Env = append(os.Environ(), "RUNEWIDTH_EASTASIAN=1")
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
 }
 
 func TestGlyphsAreOneCell(t *testing.T) {
