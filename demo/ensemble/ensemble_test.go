@@ -197,6 +197,7 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.ErrorContains(t, err, dir+" was created for 1 ZooKeeper servers, not 3")
 	})
 	t.Run("the error quotes the log of a crashed server", func(t *testing.T) {
+		t.Setenv("LC_ALL", "C") // bash prints a warning if the user's locale is not installed
 		e, err := ensemble.Open(ensemble.Config{
 			Servers:      1,
 			Dir:          t.TempDir(),
