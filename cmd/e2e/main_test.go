@@ -127,11 +127,13 @@ func batonReading(t *testing.T, limit time.Duration, env []string, in io.Reader,
 	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
-// cleanEnv returns the environment without BATON_ settings, and disables recordings.
+// cleanEnv returns the environment without BATON_ settings and without a locale, and disables recordings.
+// The locale selects the symbols of the console, and bash prints a warning if it is not installed.
 func cleanEnv() []string {
 	out := []string{"BATON_RECORD=off"}
 	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, "BATON_") {
+		isLocale := strings.HasPrefix(e, "LANG=") || strings.HasPrefix(e, "LC_")
+		if !isLocale && !strings.HasPrefix(e, "BATON_") {
 			out = append(out, e)
 		}
 	}
