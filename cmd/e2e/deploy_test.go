@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -135,10 +136,11 @@ func checkHAProxy(t *testing.T, dir, address string) {
 func requireMetricsExist(t *testing.T, source, text string) {
 	t.Helper()
 	var names strings.Builder
-	files, err := filepath.Glob(filepath.Join(source, "..", "..", "node", "admin", "metrics", "[^.]*.go"))
+	metrics := os.DirFS(filepath.Join(source, "..", "..", "node", "admin", "metrics"))
+	files, err := fs.Glob(metrics, "[^.]*.go")
 	require.NoError(t, err)
 	for _, f := range files {
-		b, err := os.ReadFile(f)
+		b, err := fs.ReadFile(metrics, f)
 		require.NoError(t, err)
 		names.Write(b)
 	}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"flag"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,18 +54,18 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	if _, err := exec.LookPath("javac"); err != nil {
 		missing(t, "javac is not installed: %v", err)
 	}
-	sources, err := filepath.Glob(filepath.Join(dir, "[^.]*.java"))
+	sources, err := fs.Glob(os.DirFS(dir), "[^.]*.java")
 	require.NoError(t, err)
 	made := t.TempDir()
 	classpath := filepath.Join(jars, "*")
 	args := []string{"-J" + briefJVM, "-nowarn", "-parameters", "-d", made, "-cp", classpath}
 	for _, source := range sources {
-		text, err := os.ReadFile(source)
+		text, err := os.ReadFile(filepath.Join(dir, source))
 		require.NoError(t, err)
 		if strings.HasPrefix(profile, "jakarta") { // ActiveMQ 6 uses the jakarta names for the same interfaces
 			text = []byte(strings.ReplaceAll(string(text), "javax.jms", "jakarta.jms"))
 		}
-		source = filepath.Join(made, filepath.Base(source))
+		source = filepath.Join(made, source)
 		require.NoError(t, os.WriteFile(source, text, 0o600))
 		args = append(args, source)
 	}
