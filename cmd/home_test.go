@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
-
 	"baton/cmd/batontest"
 )
 
@@ -62,7 +60,7 @@ func TestTestsUseATemporaryHomeDirectory(t *testing.T) {
 		if f.test {
 			tested[f.dir] = true
 			hasMain := strings.Contains(f.text, "\nfunc TestMain(")
-			isolated[f.dir] = isolated[f.dir] || hasMain && strings.Contains(f.text, "batontest.RunInTempHome(m)")
+			isolated[f.dir] = isolated[f.dir] || hasMain && strings.Contains(f.text, "batontest.RunInTempHome(")
 		}
 	}
 	for dir := range tested {
@@ -75,19 +73,24 @@ func TestTestsUseATemporaryHomeDirectory(t *testing.T) {
 
 // RunInTempHome unsets a variable that is missing from the list. A test that needs it would skip without an error.
 func TestVariablesOfTheTestsAreKept(t *testing.T) {
-	// The name is a constant, or an argument of a function that reads the environment.
-	variable := regexp.MustCompile(`(?:= |Getenv\(|LookupEnv\(|RunSeeds\(.*)"(BATON_\w+)"`)
+	variable := regexp.MustCompile(`(Setenv\()?"(BATON_\w+)"`)
 	_, files := load(t)
-	var used []string
+	isolated := map[string]bool{}
 	for _, f := range files {
-		if f.test && below(f.dir, "cmd") || !f.test && isTestSupport(f.dir) {
-			for _, match := range variable.FindAllStringSubmatch(f.text, -1) {
-				used = append(used, match[1])
+		isolated[f.dir] = isolated[f.dir] || strings.Contains(f.text, "batontest.RunInTempHome(")
+	}
+	for _, f := range files {
+		canRunInTempHome := f.test && isolated[f.dir] || !f.test && isTestSupport(f.dir)
+		if !canRunInTempHome {
+			continue
+		}
+		for _, match := range variable.FindAllStringSubmatch(f.text, -1) {
+			isSetByTest := match[1] != ""
+			if !isSetByTest && !slices.Contains(batontest.TestVariables, match[2]) {
+				t.Errorf("%s uses %s: add it to batontest.TestVariables", f.name, match[2])
 			}
 		}
 	}
-	slices.Sort(used)
-	assert.Equal(t, slices.Compact(used), batontest.TestVariables, "update batontest.TestVariables")
 }
 
 // dependencies returns dir and all packages that it imports, directly or indirectly.

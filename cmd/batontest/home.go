@@ -36,6 +36,8 @@ var TestVariables = []string{
 	"BATON_STOMP_PY",
 	"BATON_TESTS",
 	"BATON_TEST_CLUSTER",
+	"BATON_TEST_ENSEMBLE_BASE",
+	"BATON_TEST_ENSEMBLE_DIR",
 	"BATON_TEST_PORTS",
 	"BATON_TEST_RELAXING",
 	"BATON_ZOOKEEPERD",
@@ -108,10 +110,11 @@ func disableGoTelemetry() error {
 }
 
 // goPaths returns the settings that Go derives from the home directory. A test that builds a program
-// needs them to find the user's modules and build cache.
+// needs them to find the user's modules and build cache. [testing.T.TempDir] needs GOTMPDIR, which the user
+// can have set with "go env -w".
 func goPaths() (map[string]string, error) {
 	env := map[string]string{}
-	out, err := exec.Command("go", "env", "-json", "GOCACHE", "GOENV", "GOMODCACHE", "GOPATH").Output()
+	out, err := exec.Command("go", "env", "-json", "GOCACHE", "GOENV", "GOMODCACHE", "GOPATH", "GOTMPDIR").Output()
 	if errors.Is(err, exec.ErrNotFound) {
 		return env, nil
 	}

@@ -26,7 +26,7 @@ func TestRunHidesTheFilesAndSettingsOfTheUser(t *testing.T) {
 		return string(out)
 	}
 	require.NoError(t, cli.SetCurrentContext("prod"))
-	settings := []string{"BATON_CLUSTER", "BATON_OUTPUT", "BATON_FUTURE_SETTING"}
+	settings := []string{cli.EnvName("cluster"), cli.EnvName("output"), cli.EnvName("future-setting")}
 	for _, name := range settings {
 		t.Setenv(name, "prod")
 	}

@@ -51,26 +51,31 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "the tests were started in place of the command")
 		os.Exit(1)
 	}
-	code, err := func() (int, error) {
-		dir, err := os.MkdirTemp(os.Getenv("GOTMPDIR"), "baton-command-") // TMPDIR can be mounted with noexec
-		if err != nil {
-			return 1, err
-		}
-		defer os.RemoveAll(dir)
-		bin := filepath.Join(dir, "baton")
-		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "../baton").CombinedOutput(); err != nil {
-			return 1, fmt.Errorf("build the command: %w\n%s", err, out)
-		}
-		if err := os.Setenv(builtAs, bin); err != nil {
-			return 1, err
-		}
-		return batontest.RunInTempHome(m), nil
-	}()
+	os.Exit(batontest.RunInTempHome(suite{m}))
+}
+
+// suite holds the tests of this package.
+type suite struct{ m *testing.M }
+
+// Run builds the binary, runs the tests, and returns their exit code.
+func (s suite) Run() int {
+	dir, err := os.MkdirTemp(os.Getenv("GOTMPDIR"), "baton-command-") // TMPDIR can be mounted with noexec
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		code = 1
+		return 1
 	}
-	os.Exit(code)
+	defer os.RemoveAll(dir)
+	bin := filepath.Join(dir, "baton")
+	out, err := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "../baton").CombinedOutput()
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "build the command: %v\n%s", err, out)
+		return 1
+	}
+	if err := os.Setenv(builtAs, bin); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return s.m.Run()
 }
 
 // outcome holds the exit code and the output of a command.

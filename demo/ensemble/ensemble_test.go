@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv(orphanDir); dir != "" {
 		runEnsembleParent(dir, os.Getenv(orphanBase))
 	}
-	os.Exit(m.Run())
+	os.Exit(batontest.RunInTempHome(m)) // also provides GOTMPDIR for the scripts that replace Java
 }
 
 func connect(t *testing.T, servers []string, timeout time.Duration) *zkclient.Client {
