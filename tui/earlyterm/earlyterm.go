@@ -5,7 +5,7 @@
 // calls [Restore].
 //
 // Package ansi counts box drawing characters and many symbols as two cells if RUNEWIDTH_EASTASIAN is
-// true. The layout of the console requires one cell, so this package unsets that variable.
+// true. The layout of the console requires one cell, so this package sets that variable to 0.
 //
 // The package must import only os. Go initializes the first package, in the order of import paths,
 // whose imports are initialized. Bubble Tea depends on text/template and ansi depends on net/url, so
@@ -19,7 +19,7 @@ var term, hasTerm = os.LookupEnv("TERM")
 
 func init() {
 	os.Setenv("TERM", "dumb")
-	os.Unsetenv("RUNEWIDTH_EASTASIAN")
+	os.Setenv("RUNEWIDTH_EASTASIAN", "0")
 }
 
 // Restore gives TERM the value that the process started with. Call it at the start of main.
