@@ -67,7 +67,7 @@ func TestMarkdownLinksResolveAndUseEveryPicture(t *testing.T) {
 		}
 	}
 
-	pictures, err := batontest.ProjectFiles("..", ".gif", ".png", ".svg")
+	pictures, err := batontest.ProjectFiles("..", ".gif", ".jpg", ".png", ".svg")
 	require.NoError(t, err)
 	pictures = slices.DeleteFunc(pictures, func(picture string) bool { return filepath.Base(filepath.Dir(picture)) != "pictures" })
 	require.NotEmpty(t, pictures)
