@@ -81,6 +81,29 @@ func (e *enrolment) enrol(fingerprint string) {
 	}
 }
 
+// clientAdvice holds the instructions for the users of one SSH client.
+type clientAdvice struct {
+	// enablePrompt is the banner. A client that has turned off keyboard-interactive displays no other text.
+	enablePrompt string
+	createKey    string
+}
+
+// adviceFor returns the instructions for the client of a connection. PuTTY cannot read the keys of ssh-keygen.
+func adviceFor(conn ssh.ConnMetadata) clientAdvice {
+	if strings.Contains(string(conn.ClientVersion()), "PuTTY") {
+		return clientAdvice{
+			enablePrompt: "If PuTTY fails without asking for the code, enable keyboard-interactive.\n",
+			createKey: "You need an SSH key to join. Create one with PuTTYgen, and save the private key.\n" +
+				"Select it under Connection > SSH > Auth > Credentials, or use plink -i FILE.",
+		}
+	}
+	return clientAdvice{
+		enablePrompt: "If ssh fails without asking for the code, add these options:\n" +
+			"-o KbdInteractiveAuthentication=yes -o PreferredAuthentications=publickey,keyboard-interactive\n",
+		createKey: "You need an SSH key to join. Run ssh-keygen, accept its defaults, and connect again.",
+	}
+}
+
 // Causes for refusing a login. The client does not see them.
 var (
 	errWrongCode = errors.New("the join code is wrong")
@@ -99,6 +122,7 @@ type codeLogin struct {
 
 // configure sets the authentication callbacks of the connection.
 func (l *codeLogin) configure(cfg *ssh.ServerConfig) {
+	cfg.BannerCallback = func(conn ssh.ConnMetadata) string { return adviceFor(conn).enablePrompt }
 	// The library also calls PublicKeyCallback for a key without a signature, so that callback decides nothing.
 	cfg.PublicKeyCallback = func(ssh.ConnMetadata, ssh.PublicKey) (*ssh.Permissions, error) { return nil, nil }
 	cfg.VerifiedPublicKeyCallback = l.acceptVerifiedKey
@@ -138,11 +162,11 @@ func (l *codeLogin) askForCode(_ ssh.ConnMetadata, ask ssh.KeyboardInteractiveCh
 }
 
 // refuseWithoutKey tells a client that has no key how to create one. Clients retry, so it does so only once.
-func (l *codeLogin) refuseWithoutKey(_ ssh.ConnMetadata, ask ssh.KeyboardInteractiveChallenge) (*ssh.Permissions, error) {
+func (l *codeLogin) refuseWithoutKey(conn ssh.ConnMetadata, ask ssh.KeyboardInteractiveChallenge) (*ssh.Permissions, error) {
 	if l.toldOfNoKey {
 		return nil, errNoKey
 	}
 	l.toldOfNoKey = true
-	_, err := ask("", "You need an SSH key to join. Run ssh-keygen, accept its defaults, and connect again.", nil, nil)
+	_, err := ask("", adviceFor(conn).createKey, nil, nil)
 	return nil, errors.Join(errNoKey, err)
 }

@@ -41,12 +41,15 @@ func startOn(t *testing.T, listen, authorizedKeys string) *serve.Server {
 
 // identityAt logs in through the loopback interface, and returns the identity that the server has assigned.
 func identityAt(s *serve.Server, methods ...gossh.AuthMethod) (string, error) {
+	return identityOfClient(s, gossh.ClientConfig{Auth: methods})
+}
+
+// identityOfClient is like identityAt, but takes the client's configuration.
+func identityOfClient(s *serve.Server, cfg gossh.ClientConfig) (string, error) {
 	_, port, _ := net.SplitHostPort(s.Addr())
-	c, err := gossh.Dial("tcp", net.JoinHostPort("127.0.0.1", port), &gossh.ClientConfig{
-		User:            "ann",
-		Auth:            methods,
-		HostKeyCallback: gossh.InsecureIgnoreHostKey(),
-	})
+	cfg.User = "ann"
+	cfg.HostKeyCallback = gossh.InsecureIgnoreHostKey()
+	c, err := gossh.Dial("tcp", net.JoinHostPort("127.0.0.1", port), &cfg)
 	if err != nil {
 		return "", err
 	}
@@ -105,6 +108,36 @@ func TestJoinCodeNeedsAKey(t *testing.T) {
 	_, err := identityAt(s, typing(&shown, s.JoinCode(), s.JoinCode()))
 	require.Error(t, err)
 	require.Equal(t, 1, strings.Count(shown, "ssh-keygen"))
+}
+
+func TestRefusedClientGetsAdviceForItsProgram(t *testing.T) {
+	t.Parallel()
+	const openSSH, putty = "SSH-2.0-OpenSSH_9.2", "SSH-2.0-PuTTY_Release_0.78"
+	s := startOn(t, "0.0.0.0:0", "")
+	var shown string
+	refuse := func(version string, methods ...gossh.AuthMethod) string {
+		shown = ""
+		_, err := identityOfClient(s, gossh.ClientConfig{
+			ClientVersion: version,
+			Auth:          methods,
+			BannerCallback: func(banner string) error {
+				shown += banner
+				return nil
+			},
+		})
+		require.ErrorContains(t, err, "unable to authenticate")
+		require.NotContains(t, shown, s.JoinCode())
+		return shown
+	}
+
+	// These clients have turned off keyboard-interactive.
+	key := gossh.PublicKeys(newKey(t))
+	require.Contains(t, refuse(openSSH, key), "-o KbdInteractiveAuthentication=yes")
+	require.Contains(t, refuse(openSSH), "-o KbdInteractiveAuthentication=yes")
+	require.Regexp(t, "PuTTY.*keyboard-interactive", refuse(putty, key))
+
+	require.Contains(t, refuse(putty, typing(&shown, "")), "PuTTYgen")
+	require.NotContains(t, shown, "ssh-keygen")
 }
 
 // forgedSigner offers a public key, but signs with another key.
