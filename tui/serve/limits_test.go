@@ -135,6 +135,46 @@ func TestKeyWithOptionsIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "has options")
 }
 
+func TestUnusableKeyLineIsRefusedAtTheStart(t *testing.T) {
+	t.Parallel()
+	ann := strings.TrimSpace(string(gossh.MarshalAuthorizedKey(newKey(t).PublicKey())))
+	bob := strings.TrimSpace(string(gossh.MarshalAuthorizedKey(newKey(t).PublicKey())))
+	_, bobData, _ := strings.Cut(bob, " ")
+	start := func(text string) error {
+		dir := t.TempDir()
+		keyFile := filepath.Join(dir, "keys")
+		require.NoError(t, os.WriteFile(keyFile, []byte(text), 0o600))
+		s, err := serve.Start(serve.Config{
+			Listen:         "127.0.0.1:0",
+			KeyFile:        filepath.Join(dir, "host_key"),
+			AuthorizedKeys: keyFile,
+			Hub:            tui.NewHub(&fakeSource{}),
+		})
+		if err != nil {
+			return err
+		}
+		return s.Close()
+	}
+
+	valid := "# participants\r\n\r\n  " + ann + " Ann's laptop\r\n"
+	require.NoError(t, start(valid+"#"+ann+"\n"+bob))
+	for line, want := range map[string]string{
+		ann + " ann@laptop" + bob + " bob@laptop": "has more than one key",
+		ann + bob:         "has more than one key",
+		ann + "\r" + bob:  "has more than one key",
+		"restrict " + bob: "has options",
+		bob[:len(bob)-4]:  "is not a public key",
+		bobData:           "is not a public key",
+		"\ufeff" + bob:    "is not a public key",
+		"---- BEGIN SSH2 PUBLIC KEY ----\n" + bobData: "ssh-keygen -i",
+	} {
+		err := start(valid + line + "\n")
+		require.ErrorIs(t, err, serve.ErrConfig, line)
+		require.ErrorContains(t, err, "line 4 of ", line)
+		require.ErrorContains(t, err, want, line)
+	}
+}
+
 func TestLoginHasDeadline(t *testing.T) {
 	batontest.Long(t, "waits for the login deadline")
 	t.Parallel()
