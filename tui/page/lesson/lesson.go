@@ -161,7 +161,7 @@ func (p *Page) KeyMap() keymap.Map {
 			Label:       "continue",
 			FooterLabel: enterLabel,
 			Help:        "start or continue the lesson",
-			InFooter:    true,
+			InFooter:    live.Lesson.InProgress() || enterLabel != "",
 			Mutates:     true,
 			Disabled:    noRunner,
 			Run:         p.advanceLesson,

@@ -13,6 +13,7 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/runreport"
 	"baton/tui/data"
+	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
@@ -70,6 +71,22 @@ func TestKeysControlLesson(t *testing.T) {
 	d.Send("t", "enter")
 	require.True(t, d.Context.Status.IsError)
 	require.Equal(t, "the cluster is down", d.Context.Status.Text)
+}
+
+func TestFooterOffersNoContinuationAfterTheLastLesson(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	d.Context.Lessons = &fakeRunner{}
+	p := &Page{ctx: d.Context}
+	l := d.Context.Live.Lesson
+	enter := func() keymap.Binding { return p.KeyMap()[0] }
+	require.True(t, enter().InFooter)
+
+	l.Step = len(l.Steps)
+	require.True(t, enter().InFooter, "the key starts the next lesson")
+	for i := range l.Book {
+		l.Book[i].Passed = true
+	}
+	require.False(t, enter().InFooter)
 }
 
 func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {

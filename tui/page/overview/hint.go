@@ -108,7 +108,7 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return fmt.Sprintf("find the cause, repair it with %s, and press %s to return to the lesson", key(f.Hints.ActionMenu), key("7"))
 	case isTimeForSecondKill(s):
 		return p.killStep(f, key) + " during this catch-up"
-	case s.Lesson != nil && s.Lesson.Name != "":
+	case s.Lesson.InProgress():
 		return "press " + key("7") + " to continue the lesson"
 	case s.Leader == "" && s.CurrentForecast().DisksLost:
 		return "no action brings the lost disks back; press " + key("q") + " and start a new demo"
@@ -125,7 +125,8 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 
 // isElecting reports whether a failover is in progress and needs no action of the user.
 func isElecting(s *data.Snapshot) bool {
-	return s.ActiveFailover() != nil && s.ZooKeeperUp() && (s.Quorum.OK || s.Health == data.HealthFailover)
+	canElect := s.ActiveFailover() != nil && s.Quorum.OK
+	return s.ZooKeeperUp() && (canElect || s.Health == data.HealthFailover)
 }
 
 // isTimeForSecondKill reports whether the demo's long catch-up is in progress, and the cluster would survive the

@@ -202,6 +202,20 @@ func TestHintNamesWhatBlocksTheElection(t *testing.T) {
 	require.Regexp(t, "Next: .*ZooKeeper", d.View())
 }
 
+// The event of a promotion can arrive before the first status of the new leader.
+func TestHintOffersNoRestartWhileTheHeaderShowsAFailover(t *testing.T) {
+	d := pagetest.New(t, Screen, "failover", 80, 24)
+	s := d.Context.Snap
+	s.Failovers = tuitest.FailedOver().Failovers
+	run := s.LastFailover()
+	s.NodeByID(run.LeaderAfter).SeenAt = run.Promoted.Add(-time.Millisecond)
+	s.Derive()
+	require.Nil(t, s.ActiveFailover())
+	require.Equal(t, data.HealthFailover, s.Health)
+	d.Context.Hints.Undo = "start n1"
+	require.Contains(t, d.View(), "Next: watch the election")
+}
+
 func TestHintOffersNoRestartAfterTheLossOfTwoDisks(t *testing.T) {
 	d := pagetest.New(t, Screen, "failover", 80, 24)
 	s := d.Context.Snap
@@ -250,6 +264,11 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	recovered.Outages = tuitest.CatchingUp().Outages
 	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
 	recovered.Lesson = &data.Lesson{Book: []lesson.CatalogEntry{{Passed: true}, {}}}
+	require.Contains(t, show(recovered, ""), "7  to start the next lesson")
+	recovered.Lesson.Name = "first"
+	recovered.Lesson.Steps = make([]lesson.StepView, 1)
+	require.Contains(t, show(recovered, ""), "7  to continue the lesson")
+	recovered.Lesson.Step = 1
 	require.Contains(t, show(recovered, ""), "7  to start the next lesson")
 	recovered.Lesson.Book[1].Passed = true
 	require.Contains(t, show(recovered, ""), "you have passed all lessons")
