@@ -104,6 +104,14 @@ func TestGlyphsAreOneCell(t *testing.T) {
 	}
 }
 
+func TestLightThemeDoesNotUseTheYellowOfTheTerminal(t *testing.T) {
+	light := style.New(style.Colour, true, false)
+	for _, role := range []style.Role{style.Warn, style.FadedWarn, style.WarnBadge} {
+		require.NotRegexp(t, `[\[;][39]3m`, light.Paint(role, "x"))
+		require.NotEqual(t, "x", light.Paint(role, "x"))
+	}
+}
+
 func TestPaint(t *testing.T) {
 	require.Equal(t, "x", style.New(style.Plain, false, false).Paint(style.Bad, "x"))
 	require.Equal(t, "\x1b[36mx\x1b[0m", style.New(style.Colour, false, false).Paint(style.Accent, "x"))

@@ -37,7 +37,7 @@ const (
 // Level is the set of terminal attributes that a theme may use.
 type Level uint8
 
-// Levels, from no attributes to the terminal's 16-colour palette.
+// Levels, from no attributes to colours.
 const (
 	Plain Level = iota // no escape sequences
 	Mono               // text attributes without colour, as for NO_COLOR
@@ -117,8 +117,8 @@ var (
 		AccentBadge: "7",
 		Match:       "4",
 	}
-	darkCodes  = colourCodes(cyan)
-	lightCodes = colourCodes(blue)
+	darkCodes  = colourCodes(cyan, yellow)
+	lightCodes = colourCodes(blue, darkYellow)
 )
 
 // Foreground colours. Many terminals do not report a light background, on which the bright variants are
@@ -129,22 +129,25 @@ const (
 	yellow = "33"
 	blue   = "34"
 	cyan   = "36"
+
+	// darkYellow is #875f00 in the 256-colour palette. The yellow of most terminals is hard to read on white.
+	darkYellow = "38;5;94"
 )
 
-func colourCodes(accent string) [numRoles]string {
+func colourCodes(accent, warning string) [numRoles]string {
 	return [numRoles]string{
 		Dim:         "2",
 		Strong:      "1",
 		Good:        green,
-		Warn:        yellow,
+		Warn:        warning,
 		Bad:         "1;" + red,
 		Focus:       "1;" + accent,
 		Accent:      accent,
 		Faded:       "2;" + accent,
 		FadedGood:   "2;" + green,
-		FadedWarn:   "2;" + yellow,
+		FadedWarn:   "2;" + warning,
 		GoodBar:     "7;" + green,
-		WarnBadge:   "7;" + yellow,
+		WarnBadge:   "7;" + warning,
 		Badge:       "7",
 		GoodBadge:   "1;7;" + green,
 		BadBadge:    "1;7;" + red,

@@ -67,8 +67,8 @@ func (p *textBuilder) addItem(r rank, mark string, role style.Role, text string)
 	p.addLines(r, component.WrapHangingStyled(p.t, role, mark+" ", text, p.w)...)
 }
 
-// addWarning appends text with a yellow mark. The text keeps the default colour, because yellow is hard to read on
-// a light background.
+// addWarning appends text with a yellow mark. The text keeps the default colour, because the terminal can have a
+// light background without reporting it.
 func (p *textBuilder) addWarning(text string) {
 	p.addItem(rankRequired, p.t.Paint(style.Warn, p.t.Glyphs.Down), style.Text, text)
 }
