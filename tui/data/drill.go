@@ -29,12 +29,11 @@ func (s *Snapshot) drillOf(n *Node) *Drill {
 		}
 		delay, err := time.ParseDuration(e.Fields["delay"])
 		isDrill := err == nil && e.Fields["reason"] == adminapi.CauseKill
-		fromEarlierProcess := e.At.Before(n.Status.StartedAt)
+		fromEarlierProcess := e.At.Add(n.clockOffset()).Before(n.Status.StartedAt) // events use the console's clock
 		if !isDrill || fromEarlierProcess {
 			return nil
 		}
-		nodeTime := n.Status.Now.Add(s.At.Sub(n.SeenAt)) // the event has the time of the node's clock
-		left := e.At.Add(delay).Sub(nodeTime)
+		left := e.At.Add(delay).Sub(s.At)
 		if left < -drillGrace {
 			return nil
 		}

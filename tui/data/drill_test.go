@@ -21,7 +21,7 @@ func TestDrillSaysWhenTheNodeReturns(t *testing.T) {
 		n.Status.Now = n.SeenAt.Add(time.Hour)
 		s.LeaderNode().Status.FollowerByID("n3").Connected = false
 		s.Events = append(s.Events, adminapi.Event{
-			At:     n.Status.Now,
+			At:     n.SeenAt, // the source converts the time of an event to the clock of the console
 			Node:   "n3",
 			Kind:   adminapi.KindStopping,
 			Fields: map[string]string{"reason": reason, "delay": "10s"},

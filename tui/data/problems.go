@@ -200,8 +200,8 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 			status.Link = nil // the status predates the failure, so the link is outdated
 		}
 		report.Status = &status
-		if !status.Now.IsZero() && !s.Launched { // the nodes of a demo use the console's clock
-			report.ClockOffset = status.Now.Sub(n.SeenAt)
+		if !s.Launched { // the nodes of a demo use the console's clock
+			report.ClockOffset = n.clockOffset()
 		}
 	}
 	return report

@@ -313,6 +313,24 @@ func (s *Snapshot) ProcessByName(name string) *Process {
 	return nil
 }
 
+// LeaderTime returns s.At as the leader's clock shows it, or s.At if there is no leader. It gives the correct age
+// of a time that the leader has reported, even if the console's clock differs.
+func (s *Snapshot) LeaderTime() time.Time {
+	leader := s.LeaderNode()
+	if leader == nil {
+		return s.At
+	}
+	return s.At.Add(leader.clockOffset())
+}
+
+// clockOffset returns the time by which the node's clock is ahead of the console's, or 0 if that is unknown.
+func (n *Node) clockOffset() time.Duration {
+	if n.Status.Now.IsZero() {
+		return 0
+	}
+	return n.Status.Now.Sub(n.SeenAt)
+}
+
 // LeaderNode returns the leader, or nil if there is none.
 func (s *Snapshot) LeaderNode() *Node {
 	if s.Leader == "" {

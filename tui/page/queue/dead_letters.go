@@ -339,7 +339,7 @@ func (v view) groupTable(w, visible int) component.Table {
 			component.Grouped(uint64(g.Count)),
 			originCell(g.Letter),
 			component.Clean(g.Reason),
-			textfmt.Age(v.s.At, g.Last),
+			textfmt.Age(v.s.LeaderTime(), g.Last),
 		})
 	}
 	return table

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
@@ -83,6 +84,13 @@ func TestDeadLetterGolden(t *testing.T) {
 		d.Send(page.OpenMsg{Item: "emails"}, page.Down).Golden("dead-letters")
 		d.Send("o").Golden("dead-letter-groups")
 	}
+}
+
+func TestAgeOfDeadLettersUsesTheClockOfTheLeader(t *testing.T) {
+	d, _ := deadLetters(t, 80, 24)
+	leader := d.Context.Live.LeaderNode()
+	leader.Status.Now = leader.SeenAt.Add(5 * time.Hour)
+	require.Contains(t, d.Send(page.OpenMsg{Item: "emails"}, "o").View(), " 5h01")
 }
 
 func TestRetryMovesOnlyTheSelectedGroup(t *testing.T) {

@@ -150,7 +150,7 @@ func (d *transactionsDialog) transactionTable() component.Table {
 		Focus:  true,
 	}
 	for _, tx := range d.list {
-		age := max(0, d.owner.ctx.Live.At.Sub(tx.Prepared.Time()))
+		age := max(0, d.owner.ctx.Live.LeaderTime().Sub(tx.Prepared.Time()))
 		table.Rows = append(table.Rows, []string{
 			tx.ID,
 			textfmt.Duration(age),

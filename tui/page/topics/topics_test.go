@@ -22,6 +22,14 @@ func TestGolden(t *testing.T) {
 	start(t, &pagetest.Queues{}, 140, 40).Send(page.SnapshotMsg{}).Golden("dropping")
 }
 
+func TestLastDropUsesTheClockOfTheLeader(t *testing.T) {
+	d := start(t, &pagetest.Queues{}, 80, 24).Send(page.SnapshotMsg{})
+	require.Contains(t, d.View(), "Last drop 1m07 ago")
+	leader := d.Context.Live.LeaderNode()
+	leader.Status.Now = leader.SeenAt.Add(10 * time.Minute)
+	require.Contains(t, d.View(), "Last drop 11m")
+}
+
 func TestLinkSelectsTopic(t *testing.T) {
 	d := start(t, &pagetest.Queues{}, 80, 24).Send(page.OpenMsg{Item: "news"})
 	require.Contains(t, d.View(), "subscriptions of news")

@@ -137,7 +137,7 @@ func nameCell(t style.Theme, topic adminapi.Topic) string {
 
 // isDropping reports whether the topic has dropped a message within recentDrop.
 func (m *model) isDropping(topic adminapi.Topic) bool {
-	return topic.LastDrop != nil && m.ctx.Live.At.Sub(topic.LastDrop.At) < recentDrop
+	return topic.LastDrop != nil && m.ctx.Live.LeaderTime().Sub(topic.LastDrop.At) < recentDrop
 }
 
 // renderDetails draws the last drop and the subscriptions of the selected topic. The subscriptions
@@ -174,7 +174,7 @@ func (m *model) lastDropLines(topic adminapi.Topic, w int) []string {
 	if m.isDropping(topic) {
 		role = style.Warn
 	}
-	age := textfmt.Age(m.ctx.Live.At, drop.At)
+	age := textfmt.Age(m.ctx.Live.LeaderTime(), drop.At)
 	text := fmt.Sprintf("Last drop %s ago, for %s: %s.", age, cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
 	return component.Paragraph(m.ctx.Theme, role, "  ", component.Clean(text), w)
 }
