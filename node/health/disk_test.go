@@ -105,6 +105,7 @@ func TestUnwritableNodeGivesOneProblem(t *testing.T) {
 	require.Equal(t, want, describe(c.run(9, nil)))
 	require.Equal(t, want, describe(health.FindLocal(c.n1)), "the leader's metrics agree")
 	require.Equal(t, health.Degraded, health.Find(c.input).Condition)
+	require.Contains(t, health.FindLocal(c.n1)[0].Remedy, "can exit at its next write", "a read-only disk does not wait for an election")
 }
 
 func TestFollowerIsNotBlamedForTheLeadersDisk(t *testing.T) {

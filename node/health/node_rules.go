@@ -123,7 +123,7 @@ func (f *finder) addUnwritable(n adminapi.NodeReport) {
 		Kind:     RedundancyLost,
 		Degrades: true,
 		Remedy: "Check the owner and the mode of the data directory of " + n.Node +
-			", and whether its file system is read-only or out of inodes. The node exits at the next election.",
+			", and whether its file system is read-only or out of inodes. The node can exit at its next write.",
 		reason: cmp.Or(n.UnhealthyReason, n.Node+" cannot create files in its data directory"),
 	}
 	f.addNode(p, n.Node, "unable to vote", ": "+p.reason+f.describeMargin())
