@@ -262,11 +262,14 @@ var aliases = map[string][]string{
 		"out of sync", "not in sync", "replication lag", "follower is behind", "node is behind", "falling behind",
 		"caught up", "does not rejoin",
 	},
+	"troubleshooting/a-jms-consumer-with-batched-acknowledgements-stops": {
+		"optimizeAcknowledge", "DUPS_OK consumer stops", "DUPS_OK_ACKNOWLEDGE consumer stops",
+	},
 	"troubleshooting/a-node-keeps-crashing-or-reconnecting": {
 		"crash loop", "keeps restarting",
 	},
 	"troubleshooting/a-queue-is-not-draining": {
-		"queue is growing", "backlog", "stuck messages",
+		"queue is growing", "backlog", "stuck messages", "prefetch limit reached",
 	},
 	"troubleshooting/clients-cannot-connect": {
 		"connection refused", "login failed", "cannot connect", "cannot log in",
