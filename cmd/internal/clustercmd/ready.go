@@ -17,9 +17,9 @@ func ReadyCommand() *cobra.Command {
 		Use:   "ready [NODE]",
 		Short: "Check that a node is ready",
 		Long: `Report the result of a node's /readyz check. The exit code is 0 if the node is
-ready, 1 if it is not, and 3 if it does not respond. If all members are ready,
-any one of them can be restarted. A follower is ready only if it has caught up
-and the other running nodes can reach it.
+ready, 1 if it is not, and 3 if it does not respond. If the cluster has at least
+three members, and all are ready, any one of them can be restarted. A follower
+is ready only if it has caught up and the other running nodes can reach it.
 
 Without NODE, the command checks the node that --config describes and does not
 contact ZooKeeper. Use this form as the health check of a container.`,

@@ -1,5 +1,5 @@
-// Package readiness decides whether a node is ready, which GET /readyz reports. If all members are
-// ready, any one of them can stop without blocking clients for longer than a failover.
+// Package readiness decides whether a node is ready, which GET /readyz reports. If a cluster has at least
+// three members, and all are ready, any one of them can stop without blocking clients for longer than a failover.
 //
 // The package does no I/O and reads no clock.
 //
