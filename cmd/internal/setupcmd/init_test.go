@@ -1,0 +1,34 @@
+package setupcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	twoNodes        = " --nodes n1=10.0.0.1,n2=10.0.0.2"
+	twoNodesWarning = "warning: Two nodes tolerate no failure"
+)
+
+func TestInitWarnsOnlyAboutTwoNodes(t *testing.T) {
+	enterTempDir(t)
+	require.Contains(t, mustRun(t, InitCommand(), "two --zk zk1"+twoNodes), twoNodesWarning)
+	require.NotContains(t, mustRun(t, InitCommand(), "one --zk zk1 --nodes n1=10.0.0.1"), "warning")
+	require.NotContains(t, mustRun(t, InitCommand(), "three --zk zk1"+threeNodes), "warning")
+}
+
+func TestInitKeepsTheWarningOutOfItsJSON(t *testing.T) {
+	enterTempDir(t)
+	var stdout, stderr bytes.Buffer
+	c := InitCommand()
+	c.SetArgs(strings.Fields("two -o json --zk zk1" + twoNodes))
+	c.SetOut(&stdout)
+	c.SetErr(&stderr)
+	require.NoError(t, c.Execute())
+	require.Contains(t, stderr.String(), twoNodesWarning)
+	require.True(t, json.Valid(stdout.Bytes()), stdout.String())
+}
