@@ -84,3 +84,12 @@ func TestKubernetesEnsembleAdmitsOnlyItsServers(t *testing.T) {
 	}
 	requireClosedEnsemble(t, env["ZOO_CFG_EXTRA"], create.FindStringSubmatch(text)[1], mountPaths[pod.Volumes[0].Name])
 }
+
+// Without netty-codec.jar, a server with sslQuorum closes its election port at the first connection.
+func TestZooKeeperFileNamesTheClassPathForQuorumTLS(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "prod --zk zk1,zk2,zk3"+threeNodes)
+	config := mustRun(t, DeployCommand(), "zookeeper --cluster prod")
+	require.Contains(t, config, "sslQuorum=true")
+	require.Contains(t, config, "CLASSPATH=$CLASSPATH:/usr/share/java/netty-codec.jar")
+}
