@@ -17,6 +17,7 @@ import (
 
 	"baton/demo/ensemble"
 	"baton/node/listener"
+	"baton/store/sysdep"
 )
 
 var (
@@ -191,14 +192,17 @@ const portsStep = 100
 // NextPorts is not set, it returns an error that suggests the next free range. The returned listener keeps
 // other demos from using the range until the caller closes it.
 func (c Config) reservePorts() (base int, reservation net.Listener, err error) {
-	reservation, firstTaken := c.tryReservePorts(c.BasePort)
-	if firstTaken == nil {
+	reservation, firstTaken, err := c.tryReservePorts(c.BasePort)
+	if err == nil {
 		return c.BasePort, reservation, nil
+	}
+	if !c.NextPorts && !errors.Is(err, sysdep.EADDRINUSE) {
+		return 0, nil, fmt.Errorf("cannot listen on port %d: %w; choose other ports with --base-port", firstTaken.Number, err)
 	}
 
 	for _, base := range otherBasePorts(c.BasePort) {
-		reservation, taken := c.tryReservePorts(base)
-		if taken != nil {
+		reservation, _, err := c.tryReservePorts(base)
+		if err != nil {
 			continue
 		}
 		if c.NextPorts {
@@ -224,20 +228,20 @@ func otherBasePorts(first int) (bases []int) {
 	return bases
 }
 
-// tryReservePorts reserves a port range, or returns the first port in use. It takes the reservation
-// before it probes the other ports, because a probe could briefly occupy a port that another
-// starting demo needs.
-func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port) {
+// tryReservePorts reserves a port range, or returns the first port on which Listen fails, with the error.
+// It takes the reservation before it probes the other ports, because a probe could briefly occupy a port
+// that another starting demo needs.
+func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port, error) {
 	reservation, err := net.Listen("tcp", loopbackAddr(base+reservationOffset))
 	if err != nil {
-		return nil, &ensemble.Port{Number: base + reservationOffset, Use: "reserved by another cluster"}
+		return nil, &ensemble.Port{Number: base + reservationOffset, Use: "reserved by another cluster"}, err
 	}
-	taken, _ := ensemble.FirstPortInUse(c.requiredPorts(base))
-	if taken != nil {
+	taken, err := ensemble.FirstPortInUse(c.requiredPorts(base))
+	if err != nil {
 		reservation.Close()
-		return nil, taken
+		return nil, taken, err
 	}
-	return reservation, nil
+	return reservation, nil, nil
 }
 
 func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

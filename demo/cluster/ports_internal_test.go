@@ -16,3 +16,11 @@ func TestPortRangesSufficeForAWorkshop(t *testing.T) {
 	slices.Sort(bases)
 	require.Greater(t, len(slices.Compact(bases)), seats)
 }
+
+func TestPortIsNotReportedInUseAfterAnotherListenError(t *testing.T) {
+	// Listen fails for these ports on every machine, unlike for privileged ports.
+	_, _, err := Config{BasePort: 100000}.reservePorts()
+	require.ErrorContains(t, err, "invalid port")
+	require.NotErrorIs(t, err, ErrPortTaken)
+	require.NotContains(t, err.Error(), "another cluster")
+}

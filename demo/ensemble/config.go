@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"baton/demo/supervisor"
+	"baton/store/sysdep"
 )
 
 var (
@@ -108,13 +109,16 @@ func PortsOf(base, servers int) []Port {
 	return out
 }
 
-// checkPorts returns an error if a required port is in use. Without this check, ZooKeeper would
+// checkPorts returns an error if a required port cannot be opened. Without this check, ZooKeeper would
 // exit or silently fail to form a quorum.
 func (c Config) checkPorts() error {
 	p, err := FirstPortInUse(PortsOf(c.BasePort, c.Servers))
-	if p != nil {
+	if errors.Is(err, sysdep.EADDRINUSE) {
 		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w",
 			ErrPortTaken, p.Number, p.Use, err)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot listen on port %d (%s): %w; choose another base port", p.Number, p.Use, err)
 	}
 	return nil
 }

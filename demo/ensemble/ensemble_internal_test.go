@@ -47,3 +47,11 @@ func TestPortsDoNotCollide(t *testing.T) {
 	}
 	require.Equal(t, []Port{{100, "client port of ZooKeeper server 1"}}, PortsOf(100, 1))
 }
+
+func TestPortIsNotReportedInUseAfterAnotherListenError(t *testing.T) {
+	// Listen fails for this port on every machine, unlike for a privileged port.
+	err := Config{BasePort: 70000, Servers: 1}.checkPorts()
+	require.ErrorContains(t, err, "cannot listen on port 70000")
+	require.NotErrorIs(t, err, ErrPortTaken)
+	require.NotContains(t, err.Error(), "process")
+}
