@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"baton/node/internal/host"
 	"baton/node/listener"
 	"baton/node/protocol/stompws"
+	"baton/store/sysdep"
 	"baton/zkclient/resolver"
 )
 
@@ -189,13 +191,31 @@ func (c Config) webSocketOrigins() (*stompws.Origins, error) {
 func (c Config) listenOn(id listener.ID) (net.Listener, error) {
 	ln, err := resolver.OrSystem(c.Network).Listen(context.Background(), c.Listen[id])
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; choose another address or stop the process that uses it",
-			c.Listen[id], id.ListenKey(), err)
+		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; %s", c.Listen[id], id.ListenKey(), err, c.listenAdvice(id, err))
 	}
 	return ln, nil
 }
 
-// checkClientPorts returns an error if a required client port is in use. Only a leader opens its
+// listenAdvice returns the remedy for the error with which a listener failed to open its port.
+func (c Config) listenAdvice(id listener.ID, err error) string {
+	switch {
+	case errors.Is(err, sysdep.EADDRINUSE):
+		return "choose another address or stop the process that uses it"
+	case errors.Is(err, sysdep.EADDRNOTAVAIL):
+		behindNAT := "listen on " + net.JoinHostPort("0.0.0.0", portOf(c.Listen[id]))
+		if id.Spec().Advertised {
+			behindNAT += " and set --" + id.AdvertiseKey() + " to the public address"
+		}
+		return "this host does not have that address; behind NAT, " + behindNAT +
+			"; for all steps, or if the host's address has changed, " +
+			"see baton help troubleshooting/the-host-does-not-have-the-listen-address"
+	case errors.Is(err, os.ErrPermission):
+		return "choose another port; on Linux, a port below 1024 needs the capability CAP_NET_BIND_SERVICE"
+	}
+	return "correct the address"
+}
+
+// checkClientPorts returns an error if a required client port cannot be opened. Only a leader opens its
 // client ports, so a port conflict would otherwise stay hidden until a failover.
 func (c Config) checkClientPorts() error {
 	for _, id := range listener.All() {

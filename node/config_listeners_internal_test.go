@@ -1,13 +1,19 @@
 package node
 
 import (
+	"context"
+	"net"
+	"os"
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/node/listener"
 	"baton/store"
+	"baton/store/sysdep"
+	"baton/zkclient/resolver"
 )
 
 func TestPlainOpenWireNeedsUsers(t *testing.T) {
@@ -55,4 +61,56 @@ func TestListenersNeedSeparatePorts(t *testing.T) {
 		errs := Config{TLS: "certs", Listen: listen}.validateListeners()
 		require.Equal(t, conflicts, len(errs) > 0, "%s: %v", stomp, errs)
 	}
+}
+
+// A failingNetwork fails every call of Listen with its cause.
+type failingNetwork struct {
+	resolver.Network
+	cause error
+}
+
+func (n failingNetwork) Listen(context.Context, string) (net.Listener, error) {
+	return nil, &net.OpError{Op: "listen", Net: "tcp", Err: n.cause}
+}
+
+// listenError returns the message of listenOn for a listener whose address fails with cause.
+func listenError(t *testing.T, id listener.ID, address string, cause error) string {
+	t.Helper()
+	cfg := Config{Network: failingNetwork{cause: cause}}
+	cfg.Listen[id] = address
+	_, err := cfg.listenOn(id)
+	require.ErrorIs(t, err, cause)
+	require.ErrorContains(t, err, "cannot listen on "+address+" (--"+id.ListenKey()+")")
+	return err.Error()
+}
+
+func TestListenErrorReportsAnAddressThatTheHostLacks(t *testing.T) {
+	cause := os.NewSyscallError("bind", sysdep.EADDRNOTAVAIL)
+	for _, id := range listener.All() {
+		for _, address := range []string{"192.0.2.1:7000", "[2001:db8::1]:7000", "mq1.test:7000"} {
+			message := listenError(t, id, address, cause)
+			assert.Contains(t, message, "this host does not have that address")
+			assert.Contains(t, message, "listen on 0.0.0.0:7000")
+			assert.Contains(t, message, "baton help troubleshooting/the-host-does-not-have-the-listen-address")
+			assert.NotContains(t, message, "process")
+			if id.Spec().Advertised {
+				assert.Contains(t, message, "--"+id.AdvertiseKey())
+			} else {
+				assert.NotContains(t, message, "advertise")
+			}
+		}
+	}
+}
+
+func TestListenErrorMentionsAProcessOnlyIfTheAddressIsInUse(t *testing.T) {
+	inUse := os.NewSyscallError("bind", sysdep.EADDRINUSE)
+	assert.Contains(t, listenError(t, listener.STOMP, "mq1.test:613", inUse), "stop the process")
+
+	denied := os.NewSyscallError("bind", os.ErrPermission)
+	message := listenError(t, listener.STOMP, "mq1.test:613", denied)
+	assert.Contains(t, message, "a port below 1024")
+	assert.NotContains(t, message, "process")
+
+	notFound := &net.DNSError{Err: "no such host", Name: "mq1.test"}
+	assert.NotContains(t, listenError(t, listener.STOMP, "mq1.test:613", notFound), "process")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
 	"baton/zkclient/zktest"
@@ -46,6 +47,13 @@ func TestAddressInUseErrorNamesAddress(t *testing.T) {
 	_, err := devserver.Start(devserver.Config{Listen: first.Addr()})
 	require.ErrorIs(t, err, devserver.ErrAddressInUse)
 	require.ErrorContains(t, err, first.Addr())
+}
+
+func TestStartReportsAnAddressThatTheHostLacks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, err := devserver.Start(devserver.Config{Listen: "192.0.2.1:2181", Network: memnet.For(t)})
+		require.ErrorContains(t, err, "cannot listen on 192.0.2.1:2181: this host does not have that address")
+	})
 }
 
 func TestCloseStopsAllGoroutines(t *testing.T) {

@@ -287,6 +287,9 @@ var aliases = map[string][]string{
 	"troubleshooting/producers-are-blocked": {
 		"queue full", "send hangs",
 	},
+	"troubleshooting/the-host-does-not-have-the-listen-address": {
+		"cannot listen on", "cannot assign requested address", "NAT", "DHCP", "public IP",
+	},
 	"user add": {
 		"create a user", "new user",
 	},

@@ -131,6 +131,27 @@ func TestSearchAnswersTheQuestionsOfActiveMQUsers(t *testing.T) {
 	}
 }
 
+func TestSearchFindsTheSectionForAListenError(t *testing.T) {
+	const missingAddress = "troubleshooting/the-host-does-not-have-the-listen-address"
+	sections := map[string]string{
+		"this host does not have that address": missingAddress,
+		"cannot listen on":                     missingAddress,
+		"cannot assign requested address":      missingAddress,
+		"NAT":                                  missingAddress,
+		"DHCP":                                 missingAddress,
+		"address already in use":               "getting-started/start-the-demo",
+		"change IP address":                    "maintenance/change-the-address-of-a-node",
+	}
+	for query, want := range sections {
+		t.Run(query, func(t *testing.T) {
+			t.Parallel()
+			results := Search(query, 1)
+			require.Len(t, results, 1)
+			assert.Equal(t, want, results[0].Name())
+		})
+	}
+}
+
 func TestDetailsFollowAShortAnswer(t *testing.T) {
 	results := Search("messages piling up", 2)
 	require.Len(t, results, 2)
