@@ -39,11 +39,13 @@ func (h firstReceiptBlocker) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 // startWithStuckLeader starts a cluster whose leader gets stuck at its first receipt, until release is called.
-func startWithStuckLeader(t *testing.T) (c *nodetest.Cluster, leader string, release func()) {
+// A quorumTimeout of 0 selects the default.
+func startWithStuckLeader(t *testing.T, quorumTimeout time.Duration) (c *nodetest.Cluster, leader string, release func()) {
 	gate := make(chan struct{})
 	var taken atomic.Bool
 	c = nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		cfg.Logger = slog.New(firstReceiptBlocker{cfg.Logger.Handler(), &taken, gate})
+		cfg.QuorumTimeout = quorumTimeout
 	}})
 	release = sync.OnceFunc(func() { close(gate) })
 	t.Cleanup(release)
@@ -71,7 +73,8 @@ func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
 	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	t.Parallel()
-	c, old, release := startWithStuckLeader(t)
+	// The default quorum timeout equals the stall limit of this cluster, so the leader could report either one.
+	c, old, release := startWithStuckLeader(t, nodetest.WaitTimeout)
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
 	awaitStallReport(t, c, old, 0)
@@ -90,7 +93,7 @@ func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
 	// Real time: the stalled disk blocks the holder of a mutex, which stops a virtual clock.
 	skipUnlessLong(t)
 	t.Parallel()
-	c, leader, release := startWithStuckLeader(t)
+	c, leader, release := startWithStuckLeader(t, 0)
 	c.StopZooKeeper()
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
