@@ -105,6 +105,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB of memory, but --memory is 1024 MiB: use at most --seats 6"},
 		{"workshop --seats 1 --serve 2222", "must be host:port"},
 		{"attach --endpoints 127.0.0.1:1 --serve 0.0.0.0:0", "authorized keys file"},
+		{"attach --endpoints 127.0.0.1:1 --serve 0.0.0.0:0 --serve-keys " + open, "line 1 of " + open},
 		{"node stop", "NODE is missing, as in: baton node stop n2"},
 	} {
 		t.Run(c.args, func(t *testing.T) {

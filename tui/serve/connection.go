@@ -125,6 +125,9 @@ func (s *Server) logIn(
 	}
 	switch {
 	case s.cfg.AuthorizedKeys != "":
+		cfg.BannerCallback = func(ssh.ConnMetadata) string {
+			return "If the login fails, send your public SSH key to the trainer or operator.\n"
+		}
 		cfg.PublicKeyCallback = s.authorizeKey
 	case s.enrolment != nil:
 		login := &codeLogin{enrolment: s.enrolment, entry: entry}

@@ -116,6 +116,31 @@ func TestOnlyAuthorizedKeysLogIn(t *testing.T) {
 	require.ErrorContains(t, err, "unable to authenticate")
 }
 
+func TestUnlistedKeyIsToldWhatToDo(t *testing.T) {
+	t.Parallel()
+	s := startKeyed(t, time.Hour)
+	var shown string
+	_, err := identityOfClient(s.Server, gossh.ClientConfig{
+		Auth: []gossh.AuthMethod{gossh.PublicKeys(newKey(t))},
+		BannerCallback: func(banner string) error {
+			shown = banner
+			return nil
+		},
+	})
+	require.ErrorContains(t, err, "unable to authenticate")
+	require.Contains(t, shown, "send your public SSH key")
+}
+
+func TestKeyAfterACarriageReturnLogsIn(t *testing.T) {
+	t.Parallel()
+	s := startKeyed(t, time.Hour)
+	text := "# participants\r" + string(gossh.MarshalAuthorizedKey(s.ann.PublicKey()))
+	text += "\r" + string(gossh.MarshalAuthorizedKey(s.bob.PublicKey()))
+	require.NoError(t, os.WriteFile(s.keyFile, []byte(text), 0o600))
+	s.logIn(s.ann)
+	s.logIn(s.bob)
+}
+
 func TestKeyWithOptionsIsRefused(t *testing.T) {
 	t.Parallel()
 	s := startKeyed(t, time.Hour)
@@ -161,11 +186,11 @@ func TestUnusableKeyLineIsRefusedAtTheStart(t *testing.T) {
 	for line, want := range map[string]string{
 		ann + " ann@laptop" + bob + " bob@laptop": "has more than one key",
 		ann + bob:         "has more than one key",
-		ann + "\r" + bob:  "has more than one key",
+		ann + " " + bob:   "has more than one key",
 		"restrict " + bob: "has options",
-		bob[:len(bob)-4]:  "is not a public key",
-		bobData:           "is not a public key",
-		"\ufeff" + bob:    "is not a public key",
+		bob[:len(bob)-4]:  "is not a supported public key",
+		bobData:           "is not a supported public key",
+		"\ufeff" + bob:    "is not a supported public key",
 		"---- BEGIN SSH2 PUBLIC KEY ----\n" + bobData: "ssh-keygen -i",
 	} {
 		err := start(valid + line + "\n")

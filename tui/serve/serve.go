@@ -111,7 +111,7 @@ func Start(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	if cfg.AuthorizedKeys != "" {
-		err := checkAuthorizedKeys(cfg.AuthorizedKeys)
+		err := CheckAuthorizedKeys(cfg.AuthorizedKeys)
 		if err != nil {
 			return nil, err
 		}

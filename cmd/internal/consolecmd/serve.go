@@ -40,6 +40,13 @@ func (f *serveFlags) validate() error {
 	if err != nil {
 		return cli.UsageError("--serve: %w", err)
 	}
+	if f.keys == "" {
+		return nil
+	}
+	err = serve.CheckAuthorizedKeys(f.keys)
+	if err != nil {
+		return cli.UsageError("--serve-keys: %w", err)
+	}
 	return nil
 }
 
