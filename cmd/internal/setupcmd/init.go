@@ -227,12 +227,14 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	if p.caKey != "" {
 		fmt.Fprint(cmd.ErrOrStderr(), RetiredCAWarning(filepath.Dir(p.caKey)))
 	}
+	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
+	result := p.jsonResult(contextDir, contextErr)
+	err = cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
+	// The warnings are last, because the steps fill more than one screen.
 	for _, text := range p.listWarnings() {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
 	}
-	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
-	result := p.jsonResult(contextDir, contextErr)
-	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
+	return err
 }
 
 // jsonResult returns the JSON output of "cluster init". The arguments are the results of saveContext.

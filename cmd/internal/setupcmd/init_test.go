@@ -16,7 +16,7 @@ const (
 
 func TestInitWarnsOnlyAboutTwoNodes(t *testing.T) {
 	enterTempDir(t)
-	require.Contains(t, mustRun(t, InitCommand(), "two --zk zk1"+twoNodes), twoNodesWarning)
+	require.Regexp(t, twoNodesWarning+".*\n$", mustRun(t, InitCommand(), "two --zk zk1"+twoNodes), "the warning is the last line")
 	require.NotContains(t, mustRun(t, InitCommand(), "one --zk zk1 --nodes n1=10.0.0.1"), "warning")
 	require.NotContains(t, mustRun(t, InitCommand(), "three --zk zk1"+threeNodes), "warning")
 }
