@@ -298,7 +298,7 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals 
 	copies := len(arrivals)
 	slices.Sort(arrivals)
 	switch {
-	case copies > m.Times:
+	case copies > ch.maxCopies(m):
 		ch.addViolation(Twice, m, "%d copies were delivered from %s, expected %d", copies, p.name, m.Times)
 	case copies > 0 && outcome == Refused:
 		ch.addViolation(NotRefused, m, "delivered from %s, although the send was rejected or its transaction was aborted", p.name)
@@ -314,6 +314,16 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals 
 	if scheduled && copies <= m.Times {
 		ch.checkSchedule(m, p.name, arrivals)
 	}
+}
+
+// maxCopies returns the number of copies of a message that one queue or subscription may deliver.
+func (ch *checker) maxCopies(m *Message) int {
+	first, last := m.storeInterval()
+	overlapsSends := func(p Period) bool { return p.Began <= last && first <= p.Ended }
+	if slices.ContainsFunc(ch.h.FullDisks, overlapsSends) {
+		return m.Times * len(m.Sends)
+	}
+	return m.Times
 }
 
 // checkSchedule checks that no copy of a scheduled message arrived early. The arrival times must be

@@ -308,6 +308,34 @@ func edit[T any](v *T, how func(*T)) *T {
 	return v
 }
 
+func TestCheckAllowsDuplicateResendOnlyWithFullDisk(t *testing.T) {
+	const firstAt, resentAt = 10, 20
+	twice := []string{history.Twice}
+	for name, c := range map[string]struct {
+		full   history.Period
+		copies int
+		want   []string
+	}{
+		"disk is full between the attempts":     {history.Period{Began: ms(14), Ended: ms(16)}, 2, nil},
+		"disk is full during both attempts":     {history.Period{Began: ms(5), Ended: ms(25)}, 2, nil},
+		"disk is full before the first attempt": {history.Period{Began: ms(5), Ended: ms(9)}, 2, twice},
+		"disk is full after the last attempt":   {history.Period{Began: ms(22), Ended: ms(25)}, 2, twice},
+		"more copies than attempts":             {history.Period{Began: ms(14), Ended: ms(16)}, 3, twice},
+		"no copy":                               {history.Period{Began: ms(14), Ended: ms(16)}, 0, []string{history.Lost}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := sent(firstAt, history.InDoubt)
+			m.Sends = append(m.Sends, op(resentAt, history.Done))
+			for _, id := range []string{"x", "y", "z"}[:c.copies] {
+				m.Deliveries = append(m.Deliveries, delivery(25, id, 1, ack(26, history.Done)))
+			}
+			h := history.History{Messages: []*history.Message{m}, FullDisks: []history.Period{c.full}}
+			_, got := h.Check()
+			require.Equal(t, c.want, slices.Collect(maps.Keys(kinds(got))))
+		})
+	}
+}
+
 // A durable subscription must receive exactly the messages sent after it was created.
 func TestCheckSubscriptions(t *testing.T) {
 	made := func(at int, o history.Outcome) *history.Subscription {

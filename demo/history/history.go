@@ -121,6 +121,11 @@ type Subscription struct {
 	Durable bool      `json:"durable"`
 }
 
+// Period is a time interval, relative to the start of the history.
+type Period struct {
+	Began, Ended time.Duration
+}
+
 // History holds all client operations of one test round, including the final drain.
 type History struct {
 	Connections   []Connection // client connections, indexed by connection number minus 1
@@ -138,6 +143,9 @@ type History struct {
 	Auto map[string]bool
 	// Ordered is the set of queues with one producer and one consumer.
 	Ordered map[string]bool
+	// FullDisks lists the periods in which a node had a full disk. A full disk shortens the deduplication
+	// window, so each attempt to send a message may store it if the attempts overlap such a period.
+	FullDisks []Period
 }
 
 // Text returns the timeline of a message, with one line per send attempt or delivery.

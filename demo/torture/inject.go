@@ -75,6 +75,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 		f.Node = node
 	}
 
+	r.w.rec.addFault(f)
 	node, err := r.c.Inject(ctx, f)
 	damage := r.c.TakeDamage()
 	if err != nil { // for example, an earlier fault has already stopped the target

@@ -3,11 +3,13 @@ package torture
 import (
 	"fmt"
 	"hash/crc32"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"baton/demo/fault"
 	"baton/demo/history"
 	"baton/node/adminapi/dlq"
 	"baton/node/protocol/stomp"
@@ -18,6 +20,9 @@ const (
 	numberHeader = "torture-number" // round number and message number, such as "2-117"
 	sumHeader    = "torture-sum"    // CRC-32 of the body in hexadecimal
 )
+
+// freeSpaceDelay is the maximum time until a node notices that its disk is no longer full.
+const freeSpaceDelay = 2 * time.Second
 
 // recorder builds the history of a round. It is safe for concurrent use. Only the goroutine that
 // created a history entry may modify it while the workers run.
@@ -83,6 +88,21 @@ func (r *recorder) addConnectionLoss(place string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Losses[place]++
+}
+
+// addFault records a fault that is about to be injected, if it fills a disk or frees all disks.
+func (r *recorder) addFault(f fault.Fault) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case f.Name == "fill-disk":
+		r.h.FullDisks = append(r.h.FullDisks, history.Period{Began: r.now(), Ended: math.MaxInt64})
+	case f.Name == "heal" && f.Node == "":
+		for i := range r.h.FullDisks {
+			full := &r.h.FullDisks[i]
+			full.Ended = min(full.Ended, r.now()+freeSpaceDelay)
+		}
+	}
 }
 
 // addSubscription records a subscription. The queue of a virtual topic also gets its redelivery limit.

@@ -86,6 +86,7 @@ func runVirtualSeed(t *testing.T, seed uint64) int {
 	began := time.Now()
 	for _, f := range plan {
 		c.runUntil(began.Add(f.At))
+		w.rec.addFault(f)
 		c.inject(f)
 	}
 	c.runUntil(time.Now().Add(lastFaultTime))
