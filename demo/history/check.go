@@ -296,9 +296,10 @@ func (m *Message) storeInterval() (first, last time.Duration) {
 // records whether the message arrived, for checkAtomicity.
 func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals []time.Duration) {
 	copies := len(arrivals)
+	maxCopies := m.Times * ch.maxStores(m)
 	slices.Sort(arrivals)
 	switch {
-	case copies > ch.maxCopies(m):
+	case copies > maxCopies:
 		ch.addViolation(Twice, m, "%d copies were delivered from %s, expected %d", copies, p.name, m.Times)
 	case copies > 0 && outcome == Refused:
 		ch.addViolation(NotRefused, m, "delivered from %s, although the send was rejected or its transaction was aborted", p.name)
@@ -311,19 +312,19 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals 
 		ch.sendEvidence(m).addEffect(copies > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
 	}
 	scheduled := m.Delay != 0 || m.Period != 0
-	if scheduled && copies <= m.Times {
+	if scheduled && copies <= maxCopies {
 		ch.checkSchedule(m, p.name, arrivals)
 	}
 }
 
-// maxCopies returns the number of copies of a message that one queue or subscription may deliver.
-func (ch *checker) maxCopies(m *Message) int {
+// maxStores returns how many times the broker may have stored a message.
+func (ch *checker) maxStores(m *Message) int {
 	first, last := m.storeInterval()
 	overlapsSends := func(p Period) bool { return p.Began <= last && first <= p.Ended }
 	if slices.ContainsFunc(ch.h.FullDisks, overlapsSends) {
-		return m.Times * len(m.Sends)
+		return len(m.Sends)
 	}
-	return m.Times
+	return 1
 }
 
 // checkSchedule checks that no copy of a scheduled message arrived early. The arrival times must be
@@ -334,8 +335,9 @@ func (ch *checker) checkSchedule(m *Message, place string, arrivals []time.Durat
 		delayBegan = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
 	}
 	firstDue := delayBegan + cmp.Or(m.Delay, m.Period) // without a delay, the first copy is due after one period
+	copiesPerPeriod := ch.maxStores(m)
 	for i, arrival := range arrivals {
-		due := firstDue + time.Duration(i)*m.Period
+		due := firstDue + time.Duration(i/copiesPerPeriod)*m.Period
 		if arrival < due-clockSlack {
 			ch.addViolation(TooEarly, m, "copy %d was delivered from %s at %s, but was not due before %s",
 				i+1, place, formatTime(arrival), formatTime(due))

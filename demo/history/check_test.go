@@ -336,6 +336,29 @@ func TestCheckAllowsDuplicateResendOnlyWithFullDisk(t *testing.T) {
 	}
 }
 
+func TestCheckVerifiesScheduleOfAllowedDuplicates(t *testing.T) {
+	for name, c := range map[string]struct {
+		arrivals []int
+		want     []string
+	}{
+		"both schedules are on time":       {[]int{111, 121, 161, 171}, nil},
+		"a copy arrives before the delay":  {[]int{50, 121, 161, 171}, []string{history.TooEarly}},
+		"a copy repeats before its period": {[]int{111, 121, 131, 171}, []string{history.TooEarly}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := sent(10, history.InDoubt)
+			m.Sends = append(m.Sends, op(20, history.Done))
+			m.Delay, m.Period, m.Times = ms(100), ms(50), 2
+			for i, at := range c.arrivals {
+				m.Deliveries = append(m.Deliveries, delivery(at, string(rune('a'+i)), 1, ack(at+1, history.Done)))
+			}
+			h := history.History{Messages: []*history.Message{m}, FullDisks: []history.Period{{Ended: ms(30)}}}
+			_, got := h.Check()
+			require.Equal(t, c.want, slices.Collect(maps.Keys(kinds(got))))
+		})
+	}
+}
+
 // A durable subscription must receive exactly the messages sent after it was created.
 func TestCheckSubscriptions(t *testing.T) {
 	made := func(at int, o history.Outcome) *history.Subscription {
