@@ -192,6 +192,7 @@ func TestUnusableKeyLineIsRefusedAtTheStart(t *testing.T) {
 		bobData:           "is not a supported public key",
 		"\ufeff" + bob:    "is not a supported public key",
 		"---- BEGIN SSH2 PUBLIC KEY ----\n" + bobData: "ssh-keygen -i",
+		"PuTTY-User-Key-File-3: ssh-ed25519":          "not its private .ppk file",
 	} {
 		err := start(valid + line + "\n")
 		require.ErrorIs(t, err, serve.ErrConfig, line)
