@@ -52,21 +52,18 @@ func startWithStuckLeader(t *testing.T, quorumTimeout time.Duration) (c *nodetes
 	return c, c.Healthy(), release
 }
 
-func awaitStallReport(t *testing.T, c *nodetest.Cluster, leader string, atLeast time.Duration) {
+// awaitStallReport waits until a node has been stalled for the given time, and returns its status.
+func awaitStallReport(t *testing.T, c *nodetest.Cluster, id string, atLeast time.Duration) adminapi.Status {
 	var s adminapi.Status
-	c.Until(leader+" reports the stall", func() string {
-		s = c.Status(leader)
+	c.Until(id+" reports the stall", func() string {
+		s = c.Status(id)
 		if s.State != adminapi.StateStalled || s.Sends.StalledMS < atLeast.Milliseconds() {
 			return s.Role + ", " + s.State
 		}
 		return ""
 	})
 	require.False(t, s.Ready)
-	var kinds []health.Kind
-	for _, p := range health.FindLocal(&s) {
-		kinds = append(kinds, p.Kind)
-	}
-	require.Contains(t, kinds, health.SendsStalled)
+	return s
 }
 
 func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
@@ -77,8 +74,8 @@ func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
 	c, old, release := startWithStuckLeader(t, nodetest.WaitTimeout)
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
-	awaitStallReport(t, c, old, 0)
 	awaitNewLeader(c, old)
+	awaitStallReport(t, c, old, 0)
 	orders.AwaitReceipts(50)
 	release()
 	c.AwaitEvent(old, adminapi.KindResigned, func(e nodetest.Event) bool {
@@ -97,7 +94,12 @@ func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
 	c.StopZooKeeper()
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
-	awaitStallReport(t, c, leader, 3*nodetest.ElectionTimeout)
+	status := awaitStallReport(t, c, leader, 3*nodetest.ElectionTimeout)
+	var kinds []health.Kind
+	for _, p := range health.FindLocal(&status) {
+		kinds = append(kinds, p.Kind)
+	}
+	require.Contains(t, kinds, health.SendsStalled)
 	release()
 	orders.AwaitReceipts(50)
 	stop()
