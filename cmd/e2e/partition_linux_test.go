@@ -61,6 +61,7 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 // shares a host with the ZooKeeper leader. It returns the Baton leader's host, whose loss needs no ZooKeeper election.
 func (h *hosts) awaitSeparateLeaders() int {
 	h.t.Helper()
+	h.awaitZooKeeperWrites()
 	zooKeeperLeader := h.zooKeeperLeader()
 	leader := h.leader()
 	if leader != zooKeeperLeader {
@@ -70,6 +71,26 @@ func (h *hosts) awaitSeparateLeaders() int {
 	leader = h.leader()
 	require.NotEqual(h.t, zooKeeperLeader, leader, "the leader is still on the host of the ZooKeeper leader")
 	return leader
+}
+
+// awaitZooKeeperWrites waits until each ZooKeeper server has committed a write, which is the creation of a session.
+// After a partition, a server still reports that it follows while its TCP connection to the leader waits for a
+// retransmission. The loss of another host would then leave the ensemble without a quorum.
+func (h *hosts) awaitZooKeeperWrites() {
+	h.t.Helper()
+	// A ConnectRequest with only zeros asks for a new session with the shortest timeout. The sizes are in bytes,
+	// and exclude the length prefix.
+	const requestSize, responseSize = 28, 36
+	request := append([]byte{0, 0, 0, requestSize}, make([]byte, requestSize)...)
+	for i := 1; i <= 3; i++ {
+		script := fmt.Sprintf("exec 3<>/dev/tcp/%s/2181; cat >&3; timeout 2 head -c %d <&3", h.address(i), 4+responseSize)
+		require.Eventually(h.t, func() bool {
+			cmd := h.in(i, "bash", "-ec", script)
+			cmd.Stdin = bytes.NewReader(request)
+			response, _ := cmd.Output() // a failure leaves the response incomplete
+			return len(response) == 4+responseSize
+		}, patience, 50*time.Millisecond, "the ZooKeeper server of host %d creates no session", i)
+	}
 }
 
 // backWithin is the maximum accepted failover time.
