@@ -7,6 +7,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
+	"baton/repl"
 	"baton/zkclient/group"
 )
 
@@ -20,7 +21,7 @@ func (n *Node) markRequested(epoch uint64) {
 	n.mail.wake() // the next iteration of the role loop publishes the epoch
 }
 
-// announceTimeout limits the waits in announceExit and recordRequestedKill.
+// announceTimeout limits the waits in announceExit, announceKill and recordRequestedKill.
 const announceTimeout = 250 * time.Millisecond
 
 // announceExit tells all nodes that this leader is about to exit on request. It waits until ZooKeeper
@@ -39,6 +40,25 @@ func (n *Node) announceExit(cause adminapi.EndCause) {
 		s := n.group.Snapshot()
 		stored := slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Requested >= epoch })
 		if stored || !s.Connected {
+			return
+		}
+	}
+}
+
+// announceKill is like announceExit, but also waits until each connected follower has answered a heartbeat.
+// The heartbeats carry the cause, and a kill would end the process before they are sent.
+func (n *Node) announceKill() {
+	l, _ := n.state.currentLeadership()
+	if l == nil {
+		return
+	}
+	announced := time.Now()
+	n.announceExit(adminapi.EndKill)
+	isUninformed := func(f repl.FollowerStatus) bool { return f.Connected && f.Answered.Before(announced) }
+	ctx, cancel := context.WithDeadline(context.Background(), announced.Add(announceTimeout))
+	defer cancel()
+	for sleep.For(ctx, time.Millisecond) {
+		if !slices.ContainsFunc(l.leader.Status().Followers, isUninformed) {
 			return
 		}
 	}
