@@ -68,6 +68,13 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 		require.NoError(t, os.WriteFile(unit, []byte(text), 0o600))
 		check(t, "systemd-analyze", "verify", unit)
 	})
+	t.Run("zookeeper-systemd", func(t *testing.T) {
+		text, _ := print(t, "zookeeper-systemd")
+		unit := filepath.Join(dir, "zookeeper.service")
+		text = strings.ReplaceAll(text, "/usr/bin/java", os.Getenv(builtAs)) // Java may not be installed
+		require.NoError(t, os.WriteFile(unit, []byte(text), 0o600))
+		check(t, "systemd-analyze", "verify", unit)
+	})
 	t.Run("haproxy", func(t *testing.T) {
 		text, path := print(t, "haproxy")
 		require.Contains(t, text, "server n2 10.0.0.2:61613 check port 61611")

@@ -87,6 +87,7 @@ type deployKind struct {
 var deployKinds = []deployKind{
 	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", (*deployment).prepareStatic},
 	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", (*deployment).prepareZooKeeper},
+	{"zookeeper-systemd", "Print a systemd unit for a ZooKeeper server on Debian", "zookeeper.service", (*deployment).prepareStatic},
 	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", (*deployment).prepareCompose},
 	{"k8s", "Print Kubernetes manifests for the nodes and ZooKeeper", "baton.k8s.yaml", (*deployment).prepareKubernetes},
 	{"haproxy", "Print an HAProxy configuration that routes clients to the leader", "haproxy.cfg", (*deployment).loadAddresses},

@@ -86,10 +86,12 @@ func TestKubernetesEnsembleAdmitsOnlyItsServers(t *testing.T) {
 }
 
 // Without netty-codec.jar, a server with sslQuorum closes its election port at the first connection.
-func TestZooKeeperFileNamesTheClassPathForQuorumTLS(t *testing.T) {
+func TestZooKeeperFileNamesAUnitWithTheClassPathForQuorumTLS(t *testing.T) {
 	enterTempDir(t)
 	mustRun(t, InitCommand(), "prod --zk zk1,zk2,zk3"+threeNodes)
 	config := mustRun(t, DeployCommand(), "zookeeper --cluster prod")
 	require.Contains(t, config, "sslQuorum=true")
-	require.Contains(t, config, "CLASSPATH=$CLASSPATH:/usr/share/java/netty-codec.jar")
+	require.Contains(t, config, "baton deploy zookeeper-systemd")
+	unit := mustRun(t, DeployCommand(), "zookeeper-systemd")
+	require.Regexp(t, `-cp \S*/usr/share/java/netty-codec\.jar`, unit)
 }
