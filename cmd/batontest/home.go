@@ -22,6 +22,7 @@ var TestVariables = []string{
 	"BATON_EARLIER",
 	"BATON_EXHAUSTIVE",
 	"BATON_FAILOVER_ROUNDS",
+	"BATON_HOST_IMAGE",
 	"BATON_JAVA8",
 	"BATON_JMS",
 	"BATON_MANUAL",
@@ -40,7 +41,6 @@ var TestVariables = []string{
 	"BATON_TEST_ENSEMBLE_DIR",
 	"BATON_TEST_PORTS",
 	"BATON_TEST_RELAXING",
-	"BATON_ZOOKEEPERD",
 }
 
 // RunInTempHome runs the tests with an empty temporary home directory, which child processes inherit.

@@ -48,11 +48,10 @@ func (h *hosts) address(i int) string { return fmt.Sprintf("10.0.0.%d", cmp.Or(i
 // machine returns the directory that holds a host's private files.
 func (h *hosts) machine(i int) string { return filepath.Join(h.dir, h.address(i)) }
 
-// on returns a command that runs with a host's network and private files. Each of the listed
-// directories is private if it exists in the host's directory.
+// on returns a command that runs with a host's network, and with its /etc and /var.
 func (h *hosts) on(i int, args ...string) *exec.Cmd {
-	const script = `for dir in etc var root usr/local/bin run tmp; do
-		[ ! -d "$0/$dir" ] || mount --no-mtab --bind "$0/$dir" "/$dir"
+	const script = `for dir in etc var; do
+		mount --no-mtab --bind "$0/$dir" "/$dir"
 	done
 	exec "$@"`
 	return h.in(i, append([]string{"sh", "-ec", script, h.machine(i)}, args...)...)

@@ -7,9 +7,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,9 +20,8 @@ import (
 )
 
 // site is a workstation and five Debian hosts, 10.0.0.1 to 10.0.0.5, on which a test follows the manual.
-// Each host has its own network, processes and writable files, so several sites can share a machine.
-// testdata/host has the shims for ssh, scp, sudo, apt and systemctl. ZooKeeper starts from Debian's
-// init script, and a node starts from the unit that the manual installs.
+// Each is a container that boots with systemd, and has its own network, processes and disk. Several sites
+// can share a machine. testdata/host-image builds their root file system.
 //
 // To test a procedure, add a function like this one to manual_linux_test.go:
 //
@@ -43,9 +40,8 @@ import (
 //	BATON_MANUAL=1 go test -v -timeout 30m -run TestManualReplaceNode ./cmd/e2e
 type site struct {
 	*hosts
-	zookeeperd string           // directory with the files of Debian's package
-	running    map[int]*process // the init process of each host that is on
-	power      map[int]io.Closer
+	image string // directory with the root file system of a new host
+	running    map[int]*container
 	shell      *process // the operator's shell on the workstation
 	keyboard   io.Writer
 	password   string // of the user "app"
@@ -64,42 +60,29 @@ func newSite(t *testing.T) *site {
 	if os.Getenv("BATON_MANUAL") == "" {
 		t.Skip("follows the manual for several minutes: runs with BATON_MANUAL=1")
 	}
-	s := &site{
-		zookeeperd: os.Getenv("BATON_ZOOKEEPERD"),
-		running:    map[int]*process{},
-		power:      map[int]io.Closer{},
-	}
-	require.DirExists(t, s.zookeeperd, "run .ci/setup, and set the variables of .ci/setup --env")
+	image := os.Getenv("BATON_HOST_IMAGE")
+	require.NotEmpty(t, image, "run .ci/setup, and set the variables of .ci/setup --env")
 	out, err := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "true").CombinedOutput()
 	require.NoError(t, err, "the test must be allowed to create namespaces: %s", out)
-	s.hosts = newHosts(t)
-	t.Cleanup(s.printLogs)
-	s.provision(0)
-	require.NoError(t, os.Mkdir(s.file(0, "/run/hosts"), 0o700))
-	for host := 1; host <= serverHosts; host++ {
-		s.provision(host)
-		s.powerOn(host)
+	s := &site{
+		hosts:   newHostsIn(t, mountTmpfs(t)),
+		image:   image,
+		running: map[int]*container{},
 	}
+	s.run(exec.Command("testdata/host-image", image))
+	t.Cleanup(s.shutDown)
+	var all []int
+	for host := range 1 + serverHosts {
+		s.provision(host)
+		all = append(all, host)
+	}
+	s.powerOn(all...)
 	s.startShell()
 	return s
 }
 
-// hostHome is the home directory of root on a simulated host. The manual's commands run in it.
+// hostHome is the home directory of root on a host. The manual's commands run in it.
 const hostHome = "/root"
-
-// file returns the path by which the test reaches a host's file.
-func (s *site) file(host int, name string) string { return filepath.Join(s.machine(host), name) }
-
-func (s *site) provision(host int) {
-	s.run(exec.Command("testdata/host/provision", s.machine(host), os.Getenv(builtAs), s.zookeeperd))
-}
-
-// login returns a command that runs in /root on a host. It cannot write to the machine's root file system.
-func (s *site) login(host int, args ...string) *exec.Cmd {
-	const script = `mount --no-mtab -o remount,bind,ro /; cd /root; exec "$@"`
-	prefix := []string{"env", "-i", sitePath, "HOME=/root", "BATON_RECORD=off", "sh", "-ec", script, "login"}
-	return s.on(host, append(prefix, args...)...)
-}
 
 func (s *site) startShell() {
 	cmd := s.login(0, "bash", "-e")
@@ -109,51 +92,6 @@ func (s *site) startShell() {
 	s.keyboard = keyboard
 	s.shell = s.startCommand("workstation", cmd)
 	s.t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
-}
-
-// powerOn boots a host, and starts its enabled services.
-func (s *site) powerOn(host int) {
-	s.t.Helper()
-	s.run(s.in(switchHost, "ip", "link", "set", fmt.Sprint("p", host), "up"))
-	// When its input ends, the init process exits, and the kernel kills all processes of the host.
-	const init = "rm -rf /run/*; systemctl default; echo up; cat; exit"
-	cmd := s.login(host, "unshare", "--pid", "--kill-child", "--mount-proc", "bash", "-ec", init)
-	power, err := cmd.StdinPipe()
-	require.NoError(s.t, err)
-	s.power[host] = power
-	s.running[host] = s.startCommand(s.address(host), cmd)
-	s.t.Cleanup(func() { _ = power.Close() }) // fails if the host is off
-	require.Equal(s.t, "up", s.running[host].line(s.t))
-	pid := strconv.Itoa(cmd.Process.Pid)
-	require.NoError(s.t, os.WriteFile(s.file(0, "/run/hosts/"+s.address(host)), []byte(pid), 0o600))
-}
-
-// powerOff kills all processes of a host. The other hosts receive no more packets from it.
-func (s *site) powerOff(host int) {
-	s.t.Helper()
-	s.t.Logf("%s loses power", s.address(host))
-	s.run(s.in(switchHost, "ip", "link", "set", fmt.Sprint("p", host), "down"))
-	require.NoError(s.t, os.Remove(s.file(0, "/run/hosts/"+s.address(host))))
-	require.NoError(s.t, s.power[host].Close())
-	require.NoError(s.t, s.running[host].cmd.Wait())
-}
-
-// lose powers a host off and erases its disk. powerOn then boots a new host at the same address.
-func (s *site) lose(host int) {
-	s.t.Helper()
-	s.powerOff(host)
-	require.NoError(s.t, os.RemoveAll(s.machine(host)))
-	s.provision(host)
-}
-
-// printLogs prints the end of each node's log if the test has failed.
-func (s *site) printLogs() {
-	for host := 1; host <= serverHosts && s.t.Failed(); host++ {
-		log, err := os.ReadFile(s.file(host, "/var/log/baton.log"))
-		if err == nil {
-			s.t.Logf("node on %s:\n%s", s.address(host), log[max(0, len(log)-5000):])
-		}
-	}
 }
 
 // paste runs a script in the operator's shell, and returns its output. The shell keeps its variables and
@@ -321,7 +259,7 @@ func (s *site) awaitHealthy(accepted ...health.Kind) (leader string) {
 // because the status can miss an outage of a few seconds.
 func (s *site) awaitZooKeeper(host int) {
 	s.t.Helper()
-	s.pasteOn(host, `if [ -e /etc/systemd/system/multi-user.target.wants/zookeeper ]; then
+	s.pasteOn(host, `if [ -e /etc/zookeeper ]; then
   until /usr/share/zookeeper/bin/zkServer.sh status 2>&1 | grep Mode; do sleep 1; done
 fi`)
 }
@@ -356,7 +294,8 @@ func (s *site) makeLeader(node string) {
 
 // verify checks the result of a procedure, and ends the load. The status must have no problem except the
 // accepted kinds. Then each member in turn becomes the leader, and its host loses power; the other members
-// must serve the load. Finally, the client must receive each confirmed message exactly once.
+// must serve the load. Then all hosts lose power. Finally, the client must receive each confirmed message
+// exactly once.
 func (s *site) verify(load *producer, accepted ...health.Kind) {
 	s.t.Helper()
 	s.awaitHealthy(accepted...)
@@ -367,6 +306,17 @@ func (s *site) verify(load *producer, accepted ...health.Kind) {
 		s.powerOn(hostOf[node])
 		s.awaitZooKeeper(hostOf[node])
 	}
-	s.awaitHealthy(health.RepeatedElections)
+	s.survivePowerCut(load)
 	load.end(s.t, 1)
+}
+
+// survivePowerCut cuts the power of all hosts, and returns the network late. The cluster must then serve the load
+// and become healthy, without a command. It accepts the listed kinds of problem.
+func (s *site) survivePowerCut(load *producer, accepted ...health.Kind) {
+	s.t.Helper()
+	load.outage(s.t, 0, s.cutAllPower)
+	for _, host := range s.runningHosts() {
+		s.awaitZooKeeper(host)
+	}
+	s.awaitHealthy(append(accepted, health.RepeatedElections)...)
 }

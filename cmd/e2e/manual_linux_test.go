@@ -27,8 +27,61 @@ func withEachZooKeeper(t *testing.T, test func(*testing.T, *site)) {
 func TestManualInstallSingleNode(t *testing.T) {
 	s := newSite(t)
 	guide := s.procedure(installPage, "Install on three hosts", "NODES=n1=10.0.0.1", "ZK_HOSTS=10.0.0.1")
-	require.Contains(t, guide.run(1, 4), "Mode: standalone")
+	s.password = generatedPassword.FindString(guide.run(1, 1))
+	require.Contains(t, guide.run(2, 4), "Mode: standalone")
 	require.Contains(t, guide.run(5, len(guide.steps)), "1 received from /queue/test")
+	load := s.startLoad()
+	s.survivePowerCut(load)
+	load.end(t, 1)
+}
+
+func TestManualPowerCut(t *testing.T) {
+	withEachZooKeeper(t, func(t *testing.T, s *site) {
+		load := s.startLoad()
+		s.survivePowerCut(load)
+		load.end(t, 1)
+	})
+}
+
+func TestManualServicesRestartUntilStopped(t *testing.T) {
+	s := newSite(t)
+	s.install(plainZooKeeper)
+	load := s.startLoad()
+
+	// Both services return after a crash.
+	s.pasteOn(1, `journalctl -u zookeeper | grep -E 'FOLLOWING|LEADING'
+pkill -KILL -x 'java|baton'
+until [ "$(systemctl show -P NRestarts zookeeper)" = 1 ]; do sleep 0.5; done`)
+	s.awaitZooKeeper(1)
+	s.awaitHealthy(health.RepeatedElections)
+
+	// A node that was stopped is not waiting for a restart.
+	s.paste("baton node stop n2 --yes")
+	s.pasteOn(2, `while pgrep -x baton; do sleep 0.5; done
+until [ "$(systemctl show -P SubState baton)" = dead ]; do sleep 0.5; done
+[ "$(systemctl show -P NRestarts baton)" = 0 ]`)
+
+	// A permanent fault fails the start, and the journal has the reason. The services start once it is corrected.
+	s.pasteOn(2, `echo 'wieght: 1' >> /etc/baton/baton.yaml
+if systemctl start baton; then exit 1; fi
+echo 'tickTime=fast' >> /etc/zookeeper/conf/zoo.cfg
+systemctl restart zookeeper
+until journalctl -u baton | grep 'unknown key "wieght"'; do sleep 0.5; done
+until journalctl -u zookeeper | grep 'Invalid config'; do sleep 0.5; done
+until [ "$(systemctl show -P NRestarts baton)" -gt 5 ]; do sleep 0.5; done
+sed -i '$d' /etc/baton/baton.yaml /etc/zookeeper/conf/zoo.cfg`)
+	s.awaitZooKeeper(2)
+	s.awaitHealthy(health.RepeatedElections)
+
+	// An upgrade of the package leaves the server running, so the manual restarts it.
+	const printServer = "pgrep -u zookeeper java"
+	server := s.pasteOn(3, printServer)
+	s.pasteOn(3, "apt install -y --reinstall zookeeper zookeeperd")
+	require.Equal(t, server, s.pasteOn(3, printServer))
+	s.follow(maintenancePage, "Restarting ZooKeeper")
+	require.NotEqual(t, server, s.pasteOn(3, printServer))
+	s.awaitHealthy(health.RepeatedElections)
+	load.end(t, 1)
 }
 
 func TestManualReplaceNode(t *testing.T) {

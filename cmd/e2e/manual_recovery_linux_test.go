@@ -34,6 +34,7 @@ func TestManualTwoHostsAreLost(t *testing.T) {
 		recovery.run(2, len(recovery.steps)) // the reader repeats step 2 while the temporary node runs
 	})
 	s.pasteOn(2, "test ! -e /var/lib/baton-temporary; test $(grep -lx baton /proc/[0-9]*/comm | wc -l) = 1")
+	s.survivePowerCut(load, health.Configuration) // the warning about --replicas
 	s.follow(recoveryPage, "Return to three hosts", append(survivor, `NEW_NODES="east=10.0.0.5 west=10.0.0.4"`)...)
 	s.verify(load)
 }
@@ -58,6 +59,7 @@ func TestManualRestore(t *testing.T) {
 	require.NotContains(t, status, "baton cluster recover")
 
 	restore.run(3, len(restore.steps))
+	s.cutAllPower()
 	s.awaitHealthy(health.RepeatedElections)
 	s.makeLeader("n1")
 	s.powerOff(1)
@@ -76,6 +78,7 @@ func TestManualResizeAndMove(t *testing.T) {
 	s.follow(maintenancePage, "Add nodes")
 	s.awaitHealthy(health.RepeatedElections)
 	require.Len(t, s.members(), 5)
+	s.survivePowerCut(load)
 	s.follow(maintenancePage, "Remove nodes")
 	s.awaitHealthy(health.RepeatedElections)
 	require.Len(t, s.members(), 3)
@@ -86,9 +89,7 @@ func TestManualResizeAndMove(t *testing.T) {
 	s.powerOff(4)
 	require.NoError(t, os.RemoveAll(s.machine(4)))
 	require.NoError(t, os.Rename(s.machine(3), s.machine(4)))
-	s.run(s.login(4, "systemctl", "disable", "baton")) // the node cannot listen on its old address
-	s.powerOn(4)
-	s.pasteOn(4, "systemctl enable baton")
+	s.powerOn(4) // the node keeps failing, because it cannot listen on its old address
 	move.run(4, len(move.steps))
 	s.verify(load)
 }
@@ -108,7 +109,7 @@ func TestManualDataLoss(t *testing.T) {
 	s.corruptLog(2)
 	s.corruptLog(3)
 	for host := 2; host <= 3; host++ {
-		s.pasteOn(host, "until grep 'log corruption detected' /var/log/baton.log; do sleep 1; done")
+		s.pasteOn(host, "until journalctl -u baton | grep 'log corruption detected'; do sleep 1; done")
 	}
 	s.follow(recoveryPage, "Corruption on a cluster member")
 	s.follow(recoveryPage, "Corruption on a cluster member", "HOST=10.0.0.2")

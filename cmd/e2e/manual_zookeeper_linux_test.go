@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/node/health"
 )
 
 func TestManualZooKeeperCertificates(t *testing.T) {
@@ -37,9 +39,11 @@ func TestManualSplitWithZooKeeperTLS(t *testing.T) {
 	s.paste(split.variables + "\n" + initWithTLS)
 	split.run(2, 3)
 	split.run(5, 7) // step 4 stops the applications
+	s.cutAllPower()
+	s.paste("baton status --wait --timeout 2m --cluster billing")
 	require.Contains(t, s.paste("baton receive invoices --count 1 --cluster billing"), "first")
 	s.paste("baton context use prod")
-	s.awaitHealthy()
+	s.awaitHealthy(health.RepeatedElections)
 }
 
 func TestManualRotateCertificatesAndPassword(t *testing.T) {
