@@ -483,13 +483,16 @@ func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 
 // Term returns a leadership term that uses this log, for the tests of a single feature. The term and the
 // log are closed when the test ends.
-func (l *Log) Term(t testing.TB) *term.Term {
+func (l *Log) Term(t testing.TB) *term.Term { return l.TermWithClock(t, time.Now) }
+
+// TermWithClock is like [Log.Term], but the term reads the time from now.
+func (l *Log) TermWithClock(t testing.TB, now func() time.Time) *term.Term {
 	tm := term.New(term.Config{
 		Proposer:  l,
 		Store:     storage.NewReader(func() storage.Index { return l }, l, func() {}),
 		IDPrefix:  "test-",
 		OnFailure: func(err error) { t.Error(err) },
-		Now:       time.Now,
+		Now:       now,
 		Logger:    slog.New(slog.DiscardHandler),
 	})
 	l.mu.Lock()

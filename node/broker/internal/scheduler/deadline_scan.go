@@ -13,8 +13,11 @@ import (
 
 const (
 	dueBatch = 256
-	// dueWaitMax limits the sleep of a deadlineScan, because the system clock may be changed.
-	dueWaitMax = time.Minute
+	// dueWaitMax limits the sleep of a deadlineScan. Deadlines use the wall clock, and timers use the
+	// monotonic clock. After a forward step of the wall clock, a message is late by at most dueWaitMax.
+	dueWaitMax = time.Second
+	// indexRetryWait is the sleep of a deadlineScan after an index error.
+	indexRetryWait = time.Minute
 	// lookaheadMin is the smallest range of deadlines in which a deadlineScan searches for the next
 	// one.
 	lookaheadMin = 16 * time.Millisecond
@@ -135,7 +138,7 @@ func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err
 	}
 	if err != nil {
 		s.term.Fail(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
-		return dueWaitMax, true
+		return indexRetryWait, true
 	}
 	return wait, true
 }

@@ -1,12 +1,15 @@
 package scheduler_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
 	"baton/node/broker/destination"
@@ -70,5 +73,37 @@ func TestMessagesAreHandledAtTheirDeadlines(t *testing.T) {
 		require.WithinDuration(t, start.Add(5*time.Second), <-c.sent, time.Millisecond)
 		synctest.Wait()
 		require.Zero(t, log.Depth(destination.Schedule))
+	})
+}
+
+// queues has no missing destinations. Its other methods panic.
+type queues struct{ scheduler.Queues }
+
+func (queues) IsMissingTemporary(destination.Destination) bool { return false }
+
+// A step of the wall clock does not affect the timer of a sleeping scan.
+func TestDeadlinesAfterForwardClockStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var offset atomic.Int64
+		now := func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+		log := brokertest.NewLog()
+		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
+		sc := scheduler.New(log.TermWithClock(t, now), c, queues{}, c, "UTC")
+		log.Enqueue("q", record.Message{ID: "expiring", Deadline: now().Add(time.Hour).UnixMilli()})
+		sc.Start()
+		batontest.AdvanceClock(10 * time.Minute) // the idle scans reach their longest sleep
+		synctest.Wait()
+
+		offset.Store(int64(time.Hour))
+		stepped := time.Now()
+		m := record.Message{ID: "delayed"}
+		require.NoError(t, sc.Prepare([]destination.Destination{destination.QueueNamed("q")}, &m, deliverytime.Plan{Delay: 1000}))
+		log.Enqueue(destination.Schedule, m)
+		sc.NoteScheduled(m.Deadline)
+
+		expired := <-c.expired
+		sent := <-c.sent
+		assert.WithinDuration(t, stepped.Add(time.Hour), expired, time.Second, "the step made the message expire")
+		assert.WithinDuration(t, stepped.Add(time.Second), sent, time.Millisecond, "the message was sent after the step")
 	})
 }
