@@ -182,9 +182,10 @@ func (s *roleState) leaderService() (operator.Service, error) {
 		return operator.Service{}, admin.NotLeader(leader)
 	}
 	return operator.Service{
-		Epoch:        uint64(l.epoch),
-		Broker:       b,
-		Clients:      server,
-		AwaitApplied: l.awaitApplied,
+		Epoch:             uint64(l.epoch),
+		Broker:            b,
+		Clients:           server,
+		AwaitApplied:      l.awaitApplied,
+		ConfirmLeadership: l.confirmLeadership,
 	}, nil
 }

@@ -70,7 +70,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Transfer":        func() error { return errorOf(c.Transfer(ctx, "n2")) },
 		"Unsubscribe":     func() error { return c.Unsubscribe(ctx, q, q) },
 		"Backup": func() error {
-			r, err := c.Backup(ctx)
+			r, _, err := c.Backup(ctx)
 			if err != nil {
 				return err
 			}

@@ -47,8 +47,8 @@ type Operator interface {
 	// Schedules returns one page of scheduled messages. The options are already validated and have
 	// their defaults applied.
 	Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error)
-	// Backup returns a snapshot of the whole store. The caller must call release.
-	Backup(ctx context.Context) (backup io.WriterTo, release func(), err error)
+	// Backup returns a snapshot of the whole store. The caller must call its Release function.
+	Backup(ctx context.Context) (Backup, error)
 	// Transactions returns the prepared XA transactions, oldest first.
 	Transactions() ([]adminapi.Transaction, error)
 	// ResolveTransaction commits or rolls back a prepared transaction, and waits for the result.
@@ -335,20 +335,31 @@ func (s *Server) pauseHandler(paused bool) http.HandlerFunc {
 	})
 }
 
+// A Backup is a snapshot of the leader's store.
+type Backup struct {
+	Content io.WriterTo // writes the backup file
+	Release func()      // allows the deletion of the log that Content reads
+	Warning string      // one line that says why confirmed messages may be missing, or empty
+}
+
 // handleBackup streams a backup file. If that fails midway, it aborts the connection, so that the
 // client sees an incomplete response.
 func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 	out := &auditWriter{ResponseWriter: w}
 	defer func() { s.auditRequest("backup", r, out) }()
-	backup, release, err := s.cfg.Operator.Backup(r.Context())
+	backup, err := s.cfg.Operator.Backup(r.Context())
 	if err != nil {
 		writeResult(out, nil, err)
 		return
 	}
-	defer release()
+	defer backup.Release()
 	connOf(r).isBackup.Store(true)
 	w.Header().Set("Content-Type", "application/octet-stream")
-	if _, err := backup.WriteTo(w); err != nil {
+	if backup.Warning != "" {
+		w.Header().Set(adminapi.HeaderWarning, backup.Warning)
+	}
+	_, err = backup.Content.WriteTo(w)
+	if err != nil {
 		auditFailure(out, err.Error())
 		panic(http.ErrAbortHandler)
 	}

@@ -3,7 +3,6 @@ package admin_test
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -75,8 +74,8 @@ func (f *fakeOperator) PauseQueue(_ context.Context, queue string, paused bool) 
 	return f.err
 }
 
-func (f *fakeOperator) Backup(context.Context) (io.WriterTo, func(), error) {
-	return strings.NewReader("everything"), func() {}, f.err
+func (f *fakeOperator) Backup(context.Context) (admin.Backup, error) {
+	return admin.Backup{Content: strings.NewReader("everything"), Release: func() {}}, f.err
 }
 
 func (f *fakeOperator) Preview() admin.Operator { return &fakeOperator{} }

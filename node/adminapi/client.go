@@ -342,12 +342,16 @@ func (c *Client) responseError(resp *http.Response) error {
 	return fmt.Errorf("node at %s: %w", c.Address, &e)
 }
 
-// Backup streams a backup file from the leader. The caller must close the reader, and should verify
-// the file's checksums.
-func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+// HeaderWarning is the response header of GET /v1/backup that says why the backup may lack confirmed
+// messages. It is absent if a quorum has confirmed the leadership. Its text can change.
+const HeaderWarning = "Baton-Warning"
+
+// Backup streams a backup file from the leader. The caller must close the file, and should verify
+// its checksums. The warning is the value of [HeaderWarning], or empty.
+func (c *Client) Backup(ctx context.Context) (file io.ReadCloser, warning string, err error) {
 	resp, err := c.doRequest(ctx, http.MethodGet, "/v1/backup", nil, nil)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	return resp.Body, nil
+	return resp.Body, resp.Header.Get(HeaderWarning), nil
 }

@@ -16,7 +16,7 @@ import (
 func TestUnknownEndpointIsUnsupported(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
-	_, err := (&adminapi.Client{Address: older.Listener.Addr().String()}).Backup(t.Context())
+	_, _, err := (&adminapi.Client{Address: older.Listener.Addr().String()}).Backup(t.Context())
 	require.ErrorContains(t, err, "the same version")
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/pkg/escape"
 	"baton/node/znode"
 	"baton/store"
 	"baton/store/snapshot"
@@ -31,6 +32,11 @@ func backupCreateCommand() *cobra.Command {
 file, by convention named *.backup. The backup includes every message that was
 confirmed before the command started. It is verified as it is written, and FILE
 is created only if that succeeds.
+
+If no quorum answers the leader within its quorum-timeout, the backup may lack
+messages that a newer leader has confirmed. The command then writes the backup,
+prints a warning to standard error, and exits with 0. With -o json, the result
+has the key "warning" instead.
 
 If FILE is -, the backup goes to standard output and the summary to standard
 error. FILE may also be a named pipe. After a failure, the reader of a pipe has
@@ -56,7 +62,7 @@ func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) 
 	if err != nil {
 		return err
 	}
-	from, err := admin.Backup(cmd.Context())
+	from, warning, err := admin.Backup(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -69,7 +75,7 @@ func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) 
 	if err != nil {
 		return fmt.Errorf("cannot write the backup to %s: %w", describeFile(name, "standard output"), explainTruncation(err))
 	}
-	return printBackup(cmd, name, "standard output", manifest)
+	return printBackup(cmd, name, "standard output", manifest, warning)
 }
 
 // copyBackup verifies a backup while it copies it.
@@ -93,7 +99,7 @@ func backupVerifyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printBackup(cmd, args[0], "standard input", manifest)
+			return printBackup(cmd, args[0], "standard input", manifest, "")
 		},
 	})
 }
@@ -124,8 +130,9 @@ func verifyFile(cmd *cobra.Command, name string) (manifest snapshot.Manifest, er
 	return manifest, err
 }
 
-// printBackup prints the summary of a backup. `stream` describes the file name "-".
-func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Manifest) error {
+// printBackup prints the summary of a backup. `stream` describes the file name "-". A warning that is
+// not empty is part of a JSON result, and otherwise goes to standard error.
+func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Manifest, warning string) error {
 	result := map[string]any{
 		"file":       name,
 		"verified":   true,
@@ -133,6 +140,12 @@ func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Mani
 		"position":   manifest.End,
 		"epoch":      manifest.Epoch,
 		"log_bytes":  manifest.End - manifest.Start,
+	}
+	if warning != "" {
+		result["warning"] = warning
+		if !cli.WantsJSON(cmd) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", escape.Lines(warning))
+		}
 	}
 	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n",
 		describeFile(name, stream), manifest.ClusterID, manifest.End, manifest.Epoch, manifest.End-manifest.Start)

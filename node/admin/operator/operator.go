@@ -29,6 +29,10 @@ type Service struct {
 	Broker       *broker.Broker
 	Clients      *connector.Server
 	AwaitApplied func() error // waits until the index has all committed records
+
+	// ConfirmLeadership waits until a quorum answers a heartbeat. It returns false if the quorum timeout
+	// expires, or if the context or the leadership ends.
+	ConfirmLeadership func(context.Context) bool
 }
 
 // Config configures an [Operator].
@@ -178,13 +182,24 @@ func (o Operator) PauseQueue(ctx context.Context, queue string, paused bool) err
 	return o.changeBroker(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
 }
 
-// Backup returns a snapshot of the leader's log, which contains every confirmed message.
-func (o Operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
-	if _, err := o.cfg.Service(); err != nil {
-		return nil, nil, toAPIError(err)
+// Backup returns a snapshot of the leader's log. If no quorum confirms the leadership, the backup has a
+// warning, because a newer leader may have confirmed other messages. That is not an error, because
+// the recovery from a quorum loss starts with a backup.
+func (o Operator) Backup(ctx context.Context) (admin.Backup, error) {
+	s, err := o.cfg.Service()
+	if err != nil {
+		return admin.Backup{}, toAPIError(err)
 	}
-	backup, release, err := o.cfg.Backup(ctx)
-	return backup, release, toAPIError(err)
+	content, release, err := o.cfg.Backup(ctx)
+	if err != nil {
+		return admin.Backup{}, toAPIError(err)
+	}
+	backup := admin.Backup{Content: content, Release: release}
+	if !s.ConfirmLeadership(ctx) {
+		backup.Warning = "no quorum has confirmed that this node is still the leader, " +
+			"so the backup may lack messages that a newer leader has confirmed; see baton status"
+	}
+	return backup, nil
 }
 
 func (o Operator) Skip(ctx context.Context, s adminapi.Skip) error {

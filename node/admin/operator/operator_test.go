@@ -18,7 +18,7 @@ import (
 
 func TestFollowerNamesTheLeader(t *testing.T) {
 	o := New(Config{Service: func() (Service, error) { return Service{}, admin.NotLeader("n2") }})
-	_, _, backupErr := o.Backup(t.Context())
+	_, backupErr := o.Backup(t.Context())
 	_, listErr := o.Connections("")
 	for _, err := range []error{backupErr, listErr, o.DeleteQueue(t.Context(), "q"), o.Disconnect(1, 0)} {
 		require.ErrorIs(t, err, admin.ErrNotLeader)
