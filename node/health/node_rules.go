@@ -516,7 +516,7 @@ func (f *finder) addCorruptLog(s *adminapi.Status, why string) {
 		p.reason = s.Node + " is the leader and has a corrupt log: " + why
 	}
 	if f.replicas() == 1 {
-		p.Remedy = "No other node has a copy. Check the disk, and copy the data directory. " +
+		p.Remedy = "No other node has a copy. Stop the node, check the disk, and copy the data directory. " +
 			"Then restore a backup, or keep the intact part of the log."
 		p.Command = command("help disaster-recovery/corruption-on-a-single-node")
 	}
