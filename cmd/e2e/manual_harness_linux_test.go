@@ -40,11 +40,11 @@ import (
 //	BATON_MANUAL=1 go test -v -timeout 30m -run TestManualReplaceNode ./cmd/e2e
 type site struct {
 	*hosts
-	image string // directory with the root file system of a new host
-	running    map[int]*container
-	shell      *process // the operator's shell on the workstation
-	keyboard   io.Writer
-	password   string // of the user "app"
+	image    string // directory with the root file system of a new host
+	running  map[int]*container
+	shell    *process // the operator's shell on the workstation
+	keyboard io.Writer
+	password string // of the user "app"
 }
 
 const (
