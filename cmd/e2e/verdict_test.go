@@ -36,7 +36,7 @@ const (
 func TestVerdictAgreesWithReality(t *testing.T) {
 	batontest.Long(t, "injects every fault into its own cluster")
 	t.Parallel()
-	run := runInChildProcess
+	run := func(t *testing.T, _ scenario) { runInChildProcess(t) }
 	if os.Getenv(childTest) != "" {
 		run = func(t *testing.T, s scenario) { startTrial(t, s).run() }
 	}
@@ -60,7 +60,7 @@ func TestVerdictAgreesWithReality(t *testing.T) {
 //
 // A pause of the machine is a real fault that the subtest does not know of, and the status remembers
 // it for minutes. Only a subtest that fails during such a pause runs again, on a new cluster.
-func runInChildProcess(t *testing.T, _ scenario) {
+func runInChildProcess(t *testing.T) {
 	test, subtest, _ := strings.Cut(t.Name(), "/")
 	pattern := "^" + test + "$/^" + regexp.QuoteMeta(subtest) + "$"
 	batontest.RepeatAfterPause(t, disturbingPause, func() error {
