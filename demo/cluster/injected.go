@@ -52,7 +52,10 @@ func (c *Cluster) isInEffect(f fault.Fault) bool {
 		peers, _ := peerProxies(c, m) // a cluster without proxies has no link faults
 		linkImpaired := slices.ContainsFunc(peers, isImpaired) || slices.ContainsFunc(m.proxies(), isImpaired)
 		isTarget := f.Node == "" || f.Node == m.name
-		return isTarget && (linkImpaired || m.hasDiskFault() || m.proc.OutputBlocked())
+		if v.Group == fault.GroupDisk { // a wipe ends a disk fault, even if a link is still impaired
+			return isTarget && m.hasDiskFault()
+		}
+		return isTarget && (linkImpaired || m.proc.OutputBlocked())
 	})
 }
 
