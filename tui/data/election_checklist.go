@@ -66,7 +66,8 @@ func (s *Snapshot) Checklist() []Check {
 }
 
 // checklistElection returns the steps of a pending election.
-// Only the first incomplete step is CheckWaiting. The incomplete steps after it are CheckLater.
+// Only the first incomplete step is CheckWaiting. The incomplete steps after it are CheckLater. Without ZooKeeper,
+// they are CheckUnknown.
 func (s *Snapshot) checklistElection() []Check {
 	quorumSize := max(1, s.Quorum.Size)
 	checks := []Check{
@@ -76,6 +77,13 @@ func (s *Snapshot) checklistElection() []Check {
 		s.checkSealed(quorumSize),
 		s.checkElected(),
 		s.checkPromoted(),
+	}
+	if !s.ZooKeeperUp() { // the steps would describe the last tree that the console has read
+		for i := 1; i < len(checks); i++ {
+			checks[i].State = CheckUnknown
+			checks[i].Text = "unknown"
+		}
+		return checks
 	}
 	firstWaiting := slices.IndexFunc(checks, func(c Check) bool { return c.State == CheckWaiting })
 	if firstWaiting < 0 {
@@ -150,7 +158,7 @@ func (s *Snapshot) BlockingCondition() string {
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
 	members := fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)
-	inSync := fmt.Sprintf("%d of %d nodes in sync; %s", q.InSync, q.Replicas, describeTolerance(q.InSync-q.Size))
+	inSync := fmt.Sprintf("%d of %d nodes in sync; %s", q.InSync, q.Replicas, s.describeTolerance())
 	checks := []Check{
 		s.checkZooKeeper(),
 		{Name: "members", State: CheckDone, Text: members},
@@ -185,11 +193,23 @@ func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 	}
 }
 
-func describeTolerance(n int) string {
-	if n <= 0 {
+// describeTolerance says how many failures of nodes a serving cluster survives.
+func (s *Snapshot) describeTolerance() string {
+	spare := s.Quorum.InSync - s.Quorum.Size
+	if spare <= 0 {
 		return "no failure can be tolerated"
 	}
-	return "tolerates " + textfmt.Count(n, "failure")
+	sit := s.situation()
+	critical := s.criticalNodes(sit)
+	if len(critical) > 0 {
+		return describeCriticalNodes(critical, len(remainingNodes(sit)))
+	}
+	for _, n := range sit.Nodes {
+		if n.ZooKeeperUnreachable && n.Following != 0 { // the follower is in sync, but cannot vote
+			spare--
+		}
+	}
+	return "tolerates " + textfmt.Count(max(1, spare), "failure")
 }
 
 // electionRule explains why an epoch's leader won. It returns "" if the election was not observed.
@@ -275,10 +295,11 @@ func (s *Snapshot) checkSuspicion(quorumSize int) Check {
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
-// The leader counts as new if a member has sealed the leader's epoch and no member suspects the leader.
+// The leader counts as new if it runs, a member has sealed its epoch, and no member suspects it.
 func (s *Snapshot) hasNewLeader() bool {
 	tree := &s.Tree
-	if tree.Phase != "elected" || tree.Leader == "" {
+	winner := s.NodeByID(tree.Leader)
+	if tree.Phase != "elected" || winner == nil || !winner.State.isRunning() {
 		return false
 	}
 	for i := range s.Nodes {

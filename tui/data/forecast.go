@@ -34,64 +34,78 @@ type Forecast struct {
 // Forecast predicts the result of applying an action to a target: the remaining quorum, the next leader and
 // the wait for producers. For an ActiveMQ cluster, it predicts only the quorum.
 func (s *Snapshot) Forecast(action, target string) Forecast {
+	sit := s.situationAfter(action, target)
 	f := Forecast{
-		Remaining:  s.VotersAfter(action, target),
+		Remaining:  len(remainingNodes(sit)),
 		QuorumSize: s.Quorum.Size,
 		Replicas:   s.Quorum.Replicas,
 		Stall:      -1,
 	}
-	f.QuorumText = f.describeQuorum()
-	if s.Tree.Foreign {
-		return f
-	}
-
-	// A transfer names its winner, and the old leader votes too, so it needs no simulation.
 	effect := effectOf(action)
-	if effect == fault.EffectTransfer {
-		f.Candidates = s.successors(target)
-		if len(f.Candidates) == 0 {
-			f.Outcome = "no follower is in sync, so the transfer fails"
-			return f
-		}
-		f.Outcome = strings.Join(f.Candidates, " or ") + " becomes leader as soon as it has caught up"
-		f.startsWithID = true
-		f.takeover = target == s.Leader
-		s.forecastStall(&f, action)
+	switch {
+	case s.Tree.Foreign:
+		f.QuorumText = f.describeQuorum("")
+		return f
+	case effect == fault.EffectTransfer:
+		s.forecastTransfer(&f, sit, target)
 		return f
 	}
 
-	f.setOutcome(s, s.situationAfter(action, target), action, target)
-	switch {
-	case len(f.Candidates) == 0:
+	f.setOutcome(s, sit, action, target)
+	if len(f.Candidates) == 0 {
 		f.Unavailable = true
 		f.StallText = "producers block, then get an error after the quorum timeout"
-	case f.Candidates[0] == s.Leader:
+		if f.Remaining < f.QuorumSize { // otherwise ZooKeeper is missing, and Outcome says so
+			f.QuorumText = f.describeQuorum("")
+		}
+		return f
+	}
+
+	f.QuorumText = f.describeQuorum(describeCriticalNodes(s.criticalNodes(sit), f.Remaining))
+	f.takeover = f.Candidates[0] != s.Leader
+	if !f.takeover {
 		f.Outcome = s.Leader + " remains leader"
 		f.startsWithID = true
-		if effect.TakesDown() {
-			f.StallText = "producers are not affected"
-		}
-	default:
-		f.takeover = true
-		slow := s.slowFollowers(target)
-		if len(slow) > 0 && f.Remaining-len(slow) < f.QuorumSize {
-			f.StallText = "producers wait until " + strings.Join(slow, " or ") + " has caught up"
-			break
-		}
+	}
+	slow := s.slowFollowers(target)
+	switch {
+	case len(slow) > 0 && !s.forecasts.serves(sit.Without(slow...)):
+		f.StallText = "producers wait until " + strings.Join(slow, " or ") + " has caught up"
+	case f.takeover:
 		s.forecastStall(&f, action)
+	case effect.TakesDown():
+		f.StallText = "producers are not affected"
 	}
 	return f
+}
+
+// forecastTransfer predicts a leadership transfer. The leader starts an election in ZooKeeper, in which the successor
+// wins the tie.
+func (s *Snapshot) forecastTransfer(f *Forecast, sit forecast.Situation, target string) {
+	during := sit
+	during.Cluster = election.NextElection(sit.Cluster, sit.Cluster.Epoch, "", "transfer")
+	leader := s.LeaderNode()
+	if leader != nil && sit.ZooKeeper && !s.isDisconnectedFromZooKeeper(leader) && s.forecasts.serves(during) {
+		f.Candidates = s.successors(target)
+	}
+	if len(f.Candidates) == 0 {
+		f.Outcome = "the transfer fails: " + cmp.Or(s.describeUnavailable(sit, ""), "no follower is in sync")
+		return
+	}
+	f.Outcome = strings.Join(f.Candidates, " or ") + " becomes leader as soon as it has caught up"
+	f.startsWithID = true
+	f.takeover = target == s.Leader
+	s.forecastStall(f, ActionTransfer)
 }
 
 // successors returns the nodes to which a transfer can pass the leadership. If target is the leader, that
 // leader chooses one of the followers that are in sync.
 func (s *Snapshot) successors(target string) (ids []string) {
-	if target != s.Leader {
-		return []string{target}
-	}
 	for i := range s.Nodes {
-		if s.Nodes[i].State == StateInSync {
-			ids = append(ids, s.Nodes[i].ID)
+		n := &s.Nodes[i]
+		chosen := n.ID == target || target == s.Leader
+		if chosen && n.State == StateInSync && s.canVote(n) {
+			ids = append(ids, n.ID)
 		}
 	}
 	return ids
@@ -102,23 +116,76 @@ func (s *Snapshot) slowFollowers(except string) []string {
 	var ids []string
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.ID != except && n.State.Follows() && n.LagSeconds >= 0.1 {
+		if n.ID != except && n.State.Follows() && s.DiskFaultOf(n) == "" && n.LagSeconds >= 0.1 {
 			ids = append(ids, n.ID)
 		}
 	}
 	return ids
 }
 
-// describeQuorum compares the number of remaining voters with the quorum size.
-func (f *Forecast) describeQuorum() string {
+// remainingNodes returns the largest group of running voters that one of them can reach, including that voter.
+func remainingNodes(sit forecast.Situation) (largest []string) {
+	isRunningVoter := func(n forecast.Node) bool {
+		incarnation, voter := sit.Cluster.Members[n.ID]
+		return voter && incarnation == n.Incarnation && !n.Down
+	}
+	for _, n := range sit.Nodes {
+		var group []string
+		for _, peer := range sit.Nodes {
+			if isRunningVoter(n) && isRunningVoter(peer) && !sit.Partitioned(n.ID, peer.ID) {
+				group = append(group, peer.ID)
+			}
+		}
+		if len(group) > len(largest) {
+			largest = group
+		}
+	}
+	return largest
+}
+
+// criticalNodes returns the remaining nodes whose failure alone would stop the cluster.
+func (s *Snapshot) criticalNodes(sit forecast.Situation) []string {
+	return slices.DeleteFunc(remainingNodes(sit), func(id string) bool { return s.forecasts.serves(sit.Without(id)) })
+}
+
+// describeCriticalNodes says which further failure stops the cluster. It returns "" if there is no critical node.
+func describeCriticalNodes(critical []string, remaining int) string {
+	switch len(critical) {
+	case 0:
+		return ""
+	case remaining:
+		return "one more failure stops the cluster"
+	}
+	return "a failure of " + strings.Join(critical, " or ") + " stops the cluster"
+}
+
+// describeQuorum compares the number of remaining voters with the quorum size. The risk is the result of
+// describeCriticalNodes.
+func (f *Forecast) describeQuorum(risk string) string {
 	remain := fmt.Sprintf("%d of %d nodes remain", f.Remaining, f.Replicas)
 	switch {
+	case risk != "":
+		return remain + ". " + capitalize(risk) + "."
 	case f.Remaining < f.QuorumSize:
 		return fmt.Sprintf("The quorum will be lost: %s, %d required.", remain, f.QuorumSize)
-	case f.Remaining == f.QuorumSize:
-		return remain + ". One more failure stops the cluster."
 	}
 	return fmt.Sprintf("%s, %d required.", remain, f.QuorumSize)
+}
+
+// RejoinsAfterStart reports whether a stopped node would catch up with the leader if it started now.
+func (s *Snapshot) RejoinsAfterStart(id string) bool {
+	isImpaired := func(l Link) bool { return l.From == id && l.To == s.Leader && l.Faulty() }
+	if s.Leader == "" || slices.ContainsFunc(s.Links, isImpaired) { // the simulation has no slow links
+		return false
+	}
+
+	// The node has caught up if it can complete a quorum.
+	sit := s.situationAfter(ActionStart, id)
+	sit.Policy = quorum.Default
+	others := slices.DeleteFunc(remainingNodes(sit), func(other string) bool { return other == id || other == s.Leader })
+	const leaderAndNode = 2
+	needed := min(len(others), max(0, s.Quorum.Size-leaderAndNode))
+	return s.forecasts.serves(sit.Without(others[needed:]...))
 }
 
 // Summary returns the next leader and the wait for producers in at most two sentences. Unlike Outcome, it
@@ -169,7 +236,7 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 		f.Recovery = s.describeRecovery(result.recoveries, action, target)
 		f.DisksLost = f.Recovery == "" && hasLostQuorumOfDisks(sit)
 		reason := cmp.Or(s.describeUnavailable(sit, target), likeliest.OperatorAction, describeVoterCount(sit))
-		f.Outcome, f.startsWithID = s.describeOutage(reason, target)
+		f.Outcome, f.startsWithID = s.describeOutage(reason, action, target)
 	}
 }
 
@@ -209,10 +276,15 @@ func describeWinner(candidates []string, rule election.Rule, busy bool) (text st
 }
 
 // describeOutage says that the cluster cannot serve clients for the given reason. The current leader keeps its
-// role unless it is the target of the action.
-func (s *Snapshot) describeOutage(reason, target string) (text string, startsWithID bool) {
+// role unless it is the target of the action. The text names no role if a disk has a fault, because the simulation
+// does not tell whether such a node still votes or leads.
+func (s *Snapshot) describeOutage(reason, action, target string) (text string, startsWithID bool) {
+	hasDiskFault := slices.ContainsFunc(s.Nodes, func(n Node) bool { return s.DiskFaultOf(&n) != "" })
 	leader := s.LeaderNode()
-	if leader != nil && leader.ID != target && leader.State.Leads() {
+	switch {
+	case hasDiskFault || injectedDiskFaults[action] != "":
+		return "no node can confirm sends: " + reason, false
+	case leader != nil && leader.ID != target && leader.State.Leads():
 		return leader.ID + " remains leader but cannot commit: " + reason, true
 	}
 	return "no leader can be elected: " + reason, false
@@ -220,15 +292,8 @@ func (s *Snapshot) describeOutage(reason, target string) (text string, startsWit
 
 // describeVoterCount returns the number of running voters and the quorum size as text.
 func describeVoterCount(sit forecast.Situation) string {
-	running := 0
-	for _, n := range sit.Nodes {
-		incarnation, voter := sit.Cluster.Members[n.ID]
-		if voter && incarnation == n.Incarnation && !n.Down {
-			running++
-		}
-	}
 	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)",
-		running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
+		len(remainingNodes(sit)), sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
 func describeTieBreak(rule election.Rule) string {
@@ -305,7 +370,7 @@ func isolatedNodes(sit forecast.Situation) map[string]bool {
 	return isolated
 }
 
-// downReason describes why a node is not running, for example "is paused".
+// downReason describes why the simulation treats a node as down, for example "is paused".
 func (s *Snapshot) downReason(id string) string {
 	if n := s.NodeByID(id); n != nil {
 		switch n.State {
@@ -317,6 +382,12 @@ func (s *Snapshot) downReason(id string) string {
 			return "is unreachable"
 		case StateFailed:
 			return "has failed"
+		case StateDown:
+			return "is down"
+		}
+		diskFault := s.DiskFaultOf(n)
+		if diskFault != "" {
+			return "cannot write to its " + string(diskFault) + " disk"
 		}
 	}
 	return "is down"
@@ -332,34 +403,33 @@ func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target st
 		return ""
 	}
 
-	// Format each plan, and collect the verbs and nodes of all plans.
+	// Format each plan, and collect the verbs and targets of all plans.
 	verbs := map[string]bool{}
 	nodes := map[string]bool{}
 	var texts []string
 	for _, plan := range plans {
-		var steps []string
+		var words []string
 		lastVerb := ""
-		for _, remedy := range plan {
-			verb, name := s.describeRemedy(remedy, action, target)
-			verbs[verb] = true
-			nodes[name] = true
-			if verb == lastVerb { // do not repeat the verb, as in "start n1 and n2"
-				steps = append(steps, name)
+		for _, step := range s.recoverySteps(plan, action, target) {
+			verbs[step.verb] = true
+			nodes[step.target] = true
+			if step.verb == lastVerb { // do not repeat the verb, as in "start n1 and n2"
+				words = append(words, step.target)
 			} else {
-				steps = append(steps, verb+" "+name)
+				words = append(words, step.verb+" "+step.target)
 			}
-			lastVerb = verb
+			lastVerb = step.verb
 		}
-		texts = append(texts, strings.Join(steps, " and "))
+		texts = append(texts, strings.Join(words, " and "))
 	}
 
 	// List the first few plans, unless "any N of" covers all of them.
 	firstTexts := texts[:min(maxRecoveryOptions, len(texts))]
 	stepsPerPlan := len(plans[0])
-	if stepsPerPlan <= 1 {
+	if !strings.Contains(strings.Join(firstTexts, ""), " and ") {
 		return strings.Join(firstTexts, " or ")
 	}
-	anySubsetWorks := len(plans) > 1 && len(plans) == binomial(len(nodes), stepsPerPlan)
+	anySubsetWorks := stepsPerPlan > 1 && len(plans) > 1 && len(plans) == binomial(len(nodes), stepsPerPlan)
 	if anySubsetWorks && len(verbs) == 1 {
 		verb := sortedKeys(verbs)[0]
 		return fmt.Sprintf("%s any %d of %s", verb, stepsPerPlan, strings.Join(sortedKeys(nodes), ", "))
@@ -376,26 +446,78 @@ func binomial(n, k int) int {
 	return out
 }
 
-// describeRemedy returns the verb and the target of a recovery step, such as "start" and "n1".
-// The action and the target are those of the forecast, which the step may have to reverse.
-func (s *Snapshot) describeRemedy(r forecast.Remedy, action, target string) (verb, name string) {
-	switch {
-	case r.Node == "": // the remedy concerns ZooKeeper
-		return "start", "ZooKeeper"
-	case r.Heal:
-		return "heal", r.Node
-	case r.Node == target && action == ActionPause:
-		return "resume", r.Node
-	case r.Node == target:
-		return "start", r.Node
-	}
-	if n := s.NodeByID(r.Node); n != nil {
-		switch n.State {
-		case StatePaused:
-			return "resume", r.Node
-		case StateUnknown:
-			return "reconnect", r.Node
+// A recoveryStep is one action of an operator, such as "start" and "n1".
+type recoveryStep struct{ verb, target string }
+
+// recoverySteps returns the actions that carry out a plan. The action and the target are those of the forecast,
+// which the steps may have to reverse.
+func (s *Snapshot) recoverySteps(plan []forecast.Remedy, action, target string) (steps []recoveryStep) {
+	add := func(verb, node string) {
+		step := recoveryStep{verb, node}
+		if !slices.Contains(steps, step) {
+			steps = append(steps, step)
 		}
 	}
-	return "start", r.Node
+	for _, remedy := range plan {
+		switch {
+		case remedy.Node == "":
+			steps = append(steps, s.zooKeeperSteps(action, target)...)
+		case remedy.Heal:
+			add(ActionHeal, remedy.Node)
+		default:
+			for _, verb := range s.verbsToRevive(s.NodeByID(remedy.Node), action, target) {
+				add(verb, remedy.Node)
+			}
+		}
+	}
+	return steps
+}
+
+// verbsToRevive returns the actions, in order, that bring back a node which the simulation treats as down.
+func (s *Snapshot) verbsToRevive(n *Node, action, target string) (verbs []string) {
+	undo := ""
+	if n.ID == target {
+		undo = undoOf(action)
+	}
+	hasDiskFault := s.DiskFaultOf(n) != ""
+	switch {
+	case hasDiskFault && !s.Launched:
+		verbs = append(verbs, "repair the disk of")
+	case hasDiskFault || undo == ActionHeal:
+		verbs = append(verbs, ActionHeal)
+	}
+	switch {
+	case undo != "" && undo != ActionHeal:
+		return append(verbs, undo)
+	case n.State == StatePaused:
+		return append(verbs, ActionResume)
+	case n.State == StateUnknown:
+		return append(verbs, "reconnect")
+	case n.State.isRunning() && len(verbs) > 0:
+		return verbs
+	}
+	return append(verbs, ActionStart)
+}
+
+// zooKeeperSteps returns the actions that give ZooKeeper a quorum of servers again.
+func (s *Snapshot) zooKeeperSteps(action, target string) (steps []recoveryStep) {
+	servers := s.zooKeeperProcesses()
+	for _, p := range servers {
+		switch {
+		case p.Name == target && undoOf(action) != "":
+			steps = append(steps, recoveryStep{undoOf(action), p.Name})
+		case p.State == ProcessPaused:
+			steps = append(steps, recoveryStep{ActionResume, p.Name})
+		case p.State == ProcessExited:
+			steps = append(steps, recoveryStep{ActionStart, p.Name})
+		}
+	}
+	spare := len(servers) - quorum.Size(len(servers))
+	switch {
+	case len(steps) == 0 || len(steps) <= spare: // the console does not know why ZooKeeper is unreachable
+		return []recoveryStep{{ActionStart, "ZooKeeper"}}
+	case len(servers) == 1:
+		return []recoveryStep{{steps[0].verb, "ZooKeeper"}}
+	}
+	return steps[:len(steps)-spare]
 }

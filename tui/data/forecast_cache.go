@@ -46,6 +46,11 @@ func (c *forecastCache) simulate(sit forecast.Situation) simulation {
 	return result
 }
 
+// serves reports whether a leader can confirm sends at the end of the simulation.
+func (c *forecastCache) serves(sit forecast.Situation) bool {
+	return c.simulate(sit).outcomes[0].Leader != ""
+}
+
 // simulateElection returns the possible election outcomes. If no leader can be elected, the result includes
 // the recovery options.
 func simulateElection(sit forecast.Situation) simulation {

@@ -132,6 +132,10 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		f.Sequence = 0
 	}
 
+	if s.DiskFaultOf(n) != "" { // the simulation has no disk faults, and a node that cannot write confirms nothing
+		f.Down = true
+	}
+
 	// Ignore position differences caused by polling at different times.
 	isCurrent := n.State == StateInSync && !(n.LagSeconds >= 1) // the lag is NaN if it is unknown
 	logUnknown := neverSeen && !n.Log.Known
@@ -140,6 +144,33 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		f.LastEpoch = record.Epoch(s.Epoch)
 	}
 	return f
+}
+
+// injectedDiskFaults maps the actions that stop all writes of a node to the fault that the node then reports.
+var injectedDiskFaults = map[string]adminapi.DiskFault{
+	"fill-disk": adminapi.DiskFull,
+	"hang-disk": adminapi.DiskUnresponsive,
+}
+
+// DiskFaultOf returns the fault that keeps a node from writing to its log, or "". It knows the faults of a demo
+// before the node reports them.
+func (s *Snapshot) DiskFaultOf(n *Node) adminapi.DiskFault {
+	for _, f := range s.Faults {
+		if f.Target == n.ID && injectedDiskFaults[f.Action] != "" {
+			return injectedDiskFaults[f.Action]
+		}
+	}
+	var reported adminapi.DiskFault
+	switch {
+	case n.isResponding():
+		reported = n.Status.DiskFault
+	case n.Member != nil && !n.isStopped():
+		reported = n.Member.DiskFault
+	}
+	if reported == adminapi.DiskFull || reported == adminapi.DiskUnresponsive {
+		return reported
+	}
+	return ""
 }
 
 // applyNewestMember copies the election data of the node's newest ZooKeeper member, if it has one, to f.
@@ -261,7 +292,21 @@ func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 	sit := s.situation()
 	effect := effectOf(action)
+	node := s.NodeByID(target)
 	switch {
+	case node == nil: // the target is a ZooKeeper server
+		total, remaining := s.countZooKeeperServers(target)
+		if effect.TakesDown() && remaining < quorum.Size(total) {
+			sit.ZooKeeper = false
+		}
+	case action == ActionStart:
+		for i := range sit.Nodes {
+			n := &sit.Nodes[i]
+			if n.ID == target && s.DiskFaultOf(node) == "" {
+				n.Down = false
+				n.Sequence = 0
+			}
+		}
 	case action == ActionCutZooKeeper, action == ActionCut:
 		for i := range sit.Nodes {
 			n := &sit.Nodes[i]
@@ -283,7 +328,7 @@ func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 				}
 			}
 		}
-	case effect.TakesDown():
+	case effect.TakesDown(), injectedDiskFaults[action] != "":
 		return sit.Without(target)
 	}
 	return sit

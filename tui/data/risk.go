@@ -33,10 +33,16 @@ func effectOf(action string) fault.Effect {
 	return v.Effect
 }
 
+// undoOf returns the name of the action that reverses an action, or "".
+func undoOf(action string) string {
+	v, _ := fault.FindVerb(action)
+	return v.Undo
+}
+
 // canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
 // whether the node can take part in a replication quorum.
 func (s *Snapshot) canVote(n *Node) bool {
-	if s.hasNewDisk(n) || !n.State.Alive() {
+	if s.hasNewDisk(n) || !n.State.Alive() || s.DiskFaultOf(n) != "" {
 		return false
 	}
 	return !s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n)
@@ -70,35 +76,30 @@ func (s *Snapshot) lastActionOn(id string) fault.Verb {
 	return fault.Verb{}
 }
 
-// VotersAfter returns the number of nodes that can vote after an action is applied to target.
-func (s *Snapshot) VotersAfter(action, target string) int {
-	voters := 0
-	targetStaysUp := !effectOf(action).TakesDown()
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		votes := s.canVote(n) || s.willVoteAfterRestart(n)
-		if votes && (n.ID != target || targetStaysUp) {
-			voters++
-		}
-	}
-	return voters
+// zooKeeperProcesses returns the ZooKeeper servers that a demo has launched.
+func (s *Snapshot) zooKeeperProcesses() []Process {
+	return slices.DeleteFunc(slices.Clone(s.Processes), func(p Process) bool { return p.Kind != KindZooKeeper })
 }
 
-// zooKeeperRisk describes the effect of losing the named ZooKeeper server.
-func (s *Snapshot) zooKeeperRisk(lost string) []string {
-	total, remaining := 0, 0
-	for i := range s.Processes {
-		p := &s.Processes[i]
-		if p.Kind != KindZooKeeper {
-			continue
-		}
+// countZooKeeperServers counts the launched ZooKeeper servers, and those that run after the loss of the named one.
+func (s *Snapshot) countZooKeeperServers(lost string) (total, remaining int) {
+	for _, p := range s.zooKeeperProcesses() {
 		total++
 		if p.Name != lost && p.State == ProcessRunning {
 			remaining++
 		}
 	}
+	return total, remaining
+}
+
+// zooKeeperRisk describes the effect of an action that takes the named ZooKeeper server down.
+func (s *Snapshot) zooKeeperRisk(action, lost string) []string {
+	total, remaining := s.countZooKeeperServers(lost)
 	required := quorum.Size(total)
+	f := s.Forecast(action, lost)
 	switch {
+	case f.Unavailable:
+		return []string{f.Summary()}
 	case remaining < required:
 		return []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}
 	case remaining == required:

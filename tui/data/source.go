@@ -27,6 +27,9 @@ var (
 
 // Action names that the console handles specially. Package fault defines the full list.
 const (
+	ActionStart        = "start"
+	ActionResume       = "resume"
+	ActionTransfer     = "transfer"
 	ActionKill         = "kill"
 	ActionPause        = "pause"
 	ActionCut          = "cut"

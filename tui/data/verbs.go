@@ -195,7 +195,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	case v.Scope == ScopeCluster:
 		return []string{v.Note}
 	case n == nil: // the target is a ZooKeeper server
-		return s.zooKeeperRisk(target)
+		return s.zooKeeperRisk(v.Name, target)
 	}
 	return v.nodeWarning(s, n, target)
 }
@@ -205,7 +205,8 @@ func (v Verb) nodeWarning(s *Snapshot, n *Node, target string) []string {
 	forecast := s.Forecast(v.Name, target)
 	attached := v.remote != nil
 	var out []string
-	if v.Effect != fault.EffectNone || forecast.Unavailable { // otherwise the note describes the effect
+	disturbsProducers := forecast.StallText != ""
+	if v.Effect != fault.EffectNone || disturbsProducers { // otherwise the note describes the effect
 		out = append(out, forecast.Summary())
 	}
 	if v.Effect.TakesDown() {
@@ -225,7 +226,9 @@ func (v Verb) nodeWarning(s *Snapshot, n *Node, target string) []string {
 	if attached && endsLeadership {
 		out = append(out, s.discardWarning()...)
 	}
-	out = append(out, v.Note)
+	if v.Effect != fault.EffectNone || !forecast.Unavailable { // such a note assumes that the cluster has no other fault
+		out = append(out, v.Note)
+	}
 	if v.LosesUnsynced {
 		out = append(out, s.powerLossRisk(1))
 	}

@@ -127,11 +127,11 @@ func (c *caption) addElection(run *failover.Run) {
 	case slices.ContainsFunc(c.snap.Nodes, isStarting):
 		c.add(style.Text, "The election waits for the nodes that are starting.")
 	case forecast.Recovery != "":
-		c.add(style.Bad, "No leader can be elected. To recover, "+forecast.Recovery+".")
+		c.add(style.Bad, "No node can serve clients. To recover, "+forecast.Recovery+".")
 	case forecast.DisksLost: // an unmounted volume looks like a lost disk
 		c.add(style.Bad, "No leader can be elected. If the data is lost, only a forced recovery helps.")
 	default:
-		c.add(style.Bad, "No leader can be elected.") // the worst problem gives the cause
+		c.add(style.Bad, "No node can serve clients.") // the worst problem gives the cause
 	}
 }
 
@@ -279,7 +279,7 @@ func (c *caption) addRejoin(n *data.Node) {
 // addCopying explains a catch-up. The lane of the node shows the progress, and its problem has the remaining time.
 func (c *caption) addCopying(n *data.Node) {
 	f := n.Follower
-	if f == nil || f.CatchUp == nil || f.CatchUp.To <= f.CatchUp.From {
+	if f == nil || f.CatchUp == nil || f.CatchUp.To <= f.CatchUp.From || c.snap.DiskFaultOf(n) != "" {
 		return
 	}
 	text := n.ID + " copies what it missed from " + c.snap.Leader + "."

@@ -110,23 +110,28 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return p.killStep(f, key) + " during this catch-up"
 	case s.Lesson.InProgress():
 		return "press " + key("7") + " to continue the lesson"
-	case s.Leader == "" && s.CurrentForecast().DisksLost:
+	}
+
+	var forecast data.Forecast
+	if !s.Condition.Serves() && !s.AwaitsFirstLeader() {
+		forecast = s.CurrentForecast()
+	}
+	undo := f.Hints.Undo
+	undoHelps := undo != "" && strings.Contains(strings.ToLower(forecast.Recovery), undo)
+	switch {
+	case forecast.DisksLost:
 		return "no action brings the lost disks back; press " + key("q") + " and start a new demo"
-	case isElecting(s):
+	case forecast.Recovery != "" && !undoHelps && (len(s.Faults) > 0 || !hasRecentAction(s)):
+		return "press " + key(f.Hints.ActionMenu) + " to " + forecast.Recovery
+	case len(forecast.Candidates) > 0 && s.ActiveFailover() != nil, s.Health == data.HealthFailover && forecast.Recovery == "":
 		return "watch the election"
-	case f.Hints.Undo != "" && !p.replayed && survivedFirstFailover(s):
+	case undo != "" && !p.replayed && survivedFirstFailover(s):
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
 	}
 	if step := repairStep(f, key); step != "" {
 		return step
 	}
 	return p.healthyStep(f, key)
-}
-
-// isElecting reports whether a failover is in progress and needs no action of the user.
-func isElecting(s *data.Snapshot) bool {
-	canElect := s.ActiveFailover() != nil && s.Quorum.OK
-	return s.ZooKeeperUp() && (canElect || s.Health == data.HealthFailover)
 }
 
 // isTimeForSecondKill reports whether the demo's long catch-up is in progress, and the cluster would survive the
@@ -139,24 +144,21 @@ func isTimeForSecondKill(s *data.Snapshot) bool {
 	return inLongCatchUp && !s.Lesson.InProgress() && !s.Forecast(data.ActionKill, s.Leader).Unavailable
 }
 
-// survivedFirstFailover reports whether the cluster has had exactly one failover and has a leader again.
+// survivedFirstFailover reports whether the cluster has had exactly one failover and serves clients again.
 func survivedFirstFailover(s *data.Snapshot) bool {
-	return len(s.Failovers) == 1 && s.LastFailover().Served() && s.Leader != ""
+	return len(s.Failovers) == 1 && s.LastFailover().Served() && s.Condition.Serves()
 }
 
 // repairStep returns the instruction that leads back to a healthy cluster, or "" if none is needed.
 func repairStep(f page.Frame, key func(string) string) string {
-	if recovery := recoveryBeyondUndo(f); recovery != "" {
-		return "press " + key(f.Hints.ActionMenu) + " to " + recovery
-	}
-
 	s := f.Snap
 	undo := f.Hints.Undo
 	down := firstNodeIn(s, data.StateDown)
 	returning := firstNodeIn(s, data.StateStarting, data.StateProbing, data.StateCatchingUp, data.StateLearner)
 	healthy := s.Health == data.HealthHealthy
+	needsRepair := len(s.Faults) > 0 || slices.ContainsFunc(s.Processes, func(p data.Process) bool { return p.Stopped() })
 	switch {
-	case down != nil && len(s.Nodes) > 1 && undo == "start "+down.ID:
+	case down != nil && undo == "start "+down.ID && s.RejoinsAfterStart(down.ID):
 		return "press " + key("U") + " to restart " + down.ID + " and watch it catch up"
 	case strings.HasPrefix(undo, "normal-load") && len(s.Faults) > 0:
 		return "press " + key("U") + " to restore the normal load"
@@ -168,26 +170,14 @@ func repairStep(f page.Frame, key func(string) string) string {
 		return "watch the lag of " + returning.ID + " fall until the node is in sync"
 	case !healthy && hasRecentAction(s):
 		return "wait for the action to take effect"
+	case down != nil:
+		return "press " + key(f.Hints.ActionMenu) + " to start " + down.ID
+	case !healthy && !needsRepair:
+		return "wait for the cluster to recover, or press " + key("!") + " for its problems"
 	case !healthy:
 		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
 	}
 	return ""
-}
-
-// recoveryBeyondUndo returns the action that makes an election possible after the cluster has lost its
-// leader. It returns "" if there is no such action, or if that action includes the one of the undo key.
-func recoveryBeyondUndo(f page.Frame) string {
-	s := f.Snap
-	if s.Leader != "" || s.LastFailover() == nil {
-		return ""
-	}
-	recovery := s.CurrentForecast().Recovery
-	undo := f.Hints.Undo
-	undoHelps := undo != "" && strings.Contains(strings.ToLower(recovery), strings.ToLower(undo))
-	if undoHelps {
-		return ""
-	}
-	return recovery
 }
 
 // firstNodeIn returns the first node that is in one of the states, or nil.
