@@ -389,7 +389,7 @@ func (s *Snapshot) labelHealth(h health.Health, leader *Node) Health {
 	leaderUnknown := outdated || h.LeaderID == ""
 	inquorate := h.Condition == health.Inquorate
 	switch {
-	case leaderUnknown && !inquorate && s.isFailingOver():
+	case leaderUnknown && !inquorate && s.Quorum.OK && s.isFailingOver():
 		return HealthFailover
 	case outdated: // the cluster may be running but unreachable
 		return HealthUnreachable

@@ -134,6 +134,7 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 
 	if s.DiskFaultOf(n) != "" { // the simulation has no disk faults, and a node that cannot write confirms nothing
 		f.Down = true
+		f.UnhealthyReason = "" // the repair also ends this
 	}
 
 	// Ignore position differences caused by polling at different times.
