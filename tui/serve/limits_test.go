@@ -2,6 +2,7 @@ package serve_test
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"io"
 	"net"
 	"os"
@@ -158,6 +159,27 @@ func TestKeyWithOptionsIsRefused(t *testing.T) {
 		Hub:            tui.NewHub(&fakeSource{}),
 	})
 	require.ErrorContains(t, err, "has options")
+}
+
+func TestCertificateIsRefused(t *testing.T) {
+	t.Parallel()
+	s := startKeyed(t, time.Hour)
+	expired := &gossh.Certificate{
+		Key:             s.ann.PublicKey(),
+		CertType:        gossh.UserCert,
+		ValidPrincipals: []string{"ann"},
+		ValidBefore:     1,
+	}
+	require.NoError(t, expired.SignCert(rand.Reader, newKey(t)))
+	signer, err := gossh.NewCertSigner(expired, s.ann)
+	require.NoError(t, err)
+	text := string(gossh.MarshalAuthorizedKey(s.bob.PublicKey())) + string(gossh.MarshalAuthorizedKey(expired))
+	require.NoError(t, os.WriteFile(s.keyFile, []byte(text), 0o600))
+
+	_, err = s.dial("ann", signer)
+	require.ErrorContains(t, err, "unable to authenticate")
+	s.logIn(s.bob)
+	require.ErrorContains(t, serve.CheckAuthorizedKeys(s.keyFile), "line 2 of "+s.keyFile+" is a certificate")
 }
 
 func TestUnusableKeyLineIsRefusedAtTheStart(t *testing.T) {
