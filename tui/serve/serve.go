@@ -17,7 +17,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -329,7 +328,8 @@ func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, f
 	return cfg, func() {}, nil
 }
 
-// SSHInfo returns the connection details for viewers.
+// SSHInfo returns the connection details for viewers. If the server listens on all addresses, each call looks up
+// the current address of the machine.
 func (s *Server) SSHInfo() *data.SSHInfo {
 	host, port, _ := net.SplitHostPort(s.Addr())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
@@ -340,25 +340,6 @@ func (s *Server) SSHInfo() *data.SSHInfo {
 		Fingerprint: ssh.FingerprintSHA256(s.hostKey.PublicKey()),
 		Viewers:     s.Viewers(),
 	}
-}
-
-// externalAddress returns a global unicast IPv4 address of a connected interface, or else the machine's host name.
-func externalAddress() string {
-	interfaces, _ := net.Interfaces()
-	for _, in := range interfaces {
-		if in.Flags&net.FlagRunning == 0 {
-			continue
-		}
-		addresses, _ := in.Addrs()
-		for _, a := range addresses {
-			n, ok := a.(*net.IPNet)
-			if ok && n.IP.IsGlobalUnicast() && n.IP.To4() != nil {
-				return n.IP.String()
-			}
-		}
-	}
-	name, _ := os.Hostname()
-	return name
 }
 
 // detectTheme chooses a theme from the viewer's environment.

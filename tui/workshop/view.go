@@ -47,10 +47,7 @@ func (m *Model) headerLines(taken, seats int) []string {
 	if component.Width(title)+component.Width(budget)+2 < m.w {
 		lines = []string{component.Spread(title, budget+" ", m.w)}
 	}
-	info := m.cfg.SSHInfo
-	if info == nil {
-		return lines
-	}
+	info := m.sshInfo
 	lines = append(lines, " "+t.Paint(style.Accent, info.Command))
 	add := func(part string) {
 		last := &lines[len(lines)-1]

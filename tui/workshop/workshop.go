@@ -28,7 +28,7 @@ import (
 // Config configures the trainer's screen. All fields except JoinCode and NoMouse are required.
 type Config struct {
 	Room     *Room
-	SSHInfo  *data.SSHInfo          // connection details for the participants
+	SSHInfo  func() *data.SSHInfo   // returns the current connection details for the participants
 	JoinCode string                 // code with which participants enrol their keys; "" if there is none
 	Budget   func(seats int) string // returns a one-line summary of the host resources that the seats need
 	Theme    style.Theme
@@ -41,7 +41,8 @@ const refresh = 500 * time.Millisecond
 // actionTimeout limits the time for injecting a fault or starting a lesson on all clusters.
 const actionTimeout = time.Minute
 
-type tickMsg struct{}
+// tickMsg redraws the screen. It has the current connection details, which change with the network.
+type tickMsg struct{ sshInfo *data.SSHInfo }
 
 // resultMsg carries the result of an action for display in the footer.
 type resultMsg struct {
@@ -53,6 +54,7 @@ type resultMsg struct {
 type Model struct {
 	ctx        context.Context // parent context of all actions
 	cfg        Config
+	sshInfo    *data.SSHInfo
 	w, h       int
 	cursor     page.Cursor
 	dialogs    dialog.Stack
@@ -62,7 +64,7 @@ type Model struct {
 
 // New returns the model of the trainer's screen.
 func New(ctx context.Context, cfg Config) *Model {
-	m := &Model{ctx: ctx, cfg: cfg}
+	m := &Model{ctx: ctx, cfg: cfg, sshInfo: cfg.SSHInfo()}
 	m.setSize(80, 24)
 	m.quitDialog = &dialog.Confirm{
 		Question: dialog.Ask("stop all clusters and quit", "All participants are disconnected, and their clusters are deleted."),
@@ -84,10 +86,12 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-func tick() tea.Cmd { return tea.Tick(refresh, func(time.Time) tea.Msg { return tickMsg{} }) }
+func (m *Model) tick() tea.Cmd {
+	return tea.Tick(refresh, func(time.Time) tea.Msg { return tickMsg{m.cfg.SSHInfo()} })
+}
 
 // Init implements tea.Model.
-func (m *Model) Init() tea.Cmd { return tick() }
+func (m *Model) Init() tea.Cmd { return m.tick() }
 
 // Update implements tea.Model.
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
@@ -95,7 +99,8 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.WindowSizeMsg:
 		m.setSize(terminal.LimitSize(msg.Width, msg.Height))
 	case tickMsg:
-		return m, tick()
+		m.sshInfo = msg.sshInfo
+		return m, m.tick()
 	case resultMsg:
 		return m, m.status.Report(msg.text, msg.err)
 	case tea.KeyMsg:

@@ -25,9 +25,10 @@ import (
 
 // fixture is a workshop with two seats and fake clusters.
 type fixture struct {
-	t      *testing.T
-	room   *workshop.Room
-	screen *workshop.Model
+	t       *testing.T
+	room    *workshop.Room
+	screen  *workshop.Model
+	address string // address of the trainer's machine
 
 	mu    sync.Mutex
 	calls []string // actions on the clusters, as "login action"
@@ -51,7 +52,7 @@ func (c fakeCluster) Do(_ context.Context, verb, _ string) error { return c.reco
 func (c fakeCluster) Start(_ context.Context, name string) error { return c.record(name) }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t}
+	f := &fixture{t: t, address: "10.0.0.1"}
 	f.room = workshop.NewRoom(workshop.RoomConfig{
 		Seats: 2,
 		Open:  f.openCluster,
@@ -66,7 +67,7 @@ func newFixture(t *testing.T) *fixture {
 	f.screen = workshop.New(t.Context(), workshop.Config{
 		Room:     f.room,
 		Theme:    style.New(style.Plain, false, false),
-		SSHInfo:  &data.SSHInfo{Command: "ssh -p 2222 NAME@10.0.0.1"},
+		SSHInfo:  func() *data.SSHInfo { return &data.SSHInfo{Command: "ssh -p 2222 NAME@" + f.address} },
 		JoinCode: "k7m-4xp-w3d",
 		Budget:   func(n int) string { return fmt.Sprint(n, " seats") },
 	})
@@ -308,4 +309,13 @@ func TestTrainerSeesTheJoinCodeInAnyWidth(t *testing.T) {
 		f.screen.Update(tea.WindowSizeMsg{Width: width, Height: 24})
 		require.Contains(t, f.screen.View(), "join code k7m-4xp-w3d")
 	}
+}
+
+func TestSSHCommandFollowsTheNetwork(t *testing.T) {
+	f := newFixture(t)
+	require.Contains(t, f.press(), "NAME@10.0.0.1")
+	f.address = "192.168.1.20"
+	tick := f.screen.Init()
+	f.screen.Update(tick())
+	require.Contains(t, f.press(), "NAME@192.168.1.20")
 }

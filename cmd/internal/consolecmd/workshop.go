@@ -203,7 +203,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
 		err = workshop.Run(cmd.Context(), workshop.Config{
 			Room:     room,
-			SSHInfo:  sshInfo,
+			SSHInfo:  server.SSHInfo,
 			JoinCode: joinCode,
 			Budget:   describeBudget,
 			Theme:    theme,
