@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/demo/control"
 	"baton/node/pkg/textfmt"
@@ -29,11 +30,33 @@ func (r *Room) InjectFault(ctx context.Context, fault control.Request) (string, 
 // StartLesson starts a lesson on every cluster concurrently, and shows it on the participants'
 // consoles. The result is as for [Room.InjectFault].
 func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
+	r.mu.Lock()
+	r.assigned = assignment{lesson: name, at: time.Now()}
+	r.mu.Unlock()
+
 	notice := tui.Notice{
 		Text: "the trainer started the lesson " + name,
 		Link: page.Link{Screen: page.LessonScreen, Item: name},
 	}
 	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error { return c.Lessons.Start(ctx, name) })
+}
+
+// An assignment is the last lesson that the trainer has started for everyone. The zero value stands for any lesson.
+type assignment struct {
+	lesson string
+	at     time.Time
+}
+
+// isCompletedBy reports whether a run of the assigned lesson began after the assignment, and has passed.
+func (a assignment) isCompletedBy(run data.Lesson) bool {
+	isAssigned := run.Name != "" && (a.lesson == "" || run.Name == a.lesson)
+	return isAssigned && !run.Begun.Before(a.at) && run.Passed()
+}
+
+func (r *Room) currentAssignment() assignment {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.assigned
 }
 
 func faultName(fault control.Request) string {

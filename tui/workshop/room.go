@@ -66,6 +66,7 @@ type Room struct {
 	mu       sync.Mutex  // mu guards the fields below and the mutable fields of all occupants
 	seats    []*occupant // occupant of each seat; nil if the seat is free
 	finished []Seat      // final state of each closed cluster
+	assigned assignment
 }
 
 // occupant is a participant with a running cluster.

@@ -1,7 +1,9 @@
 package workshop
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/demo/lesson"
@@ -30,7 +32,8 @@ func (m *Model) View() string {
 		table.Rows = append(table.Rows, m.seatCells(s))
 	}
 	tableLines := table.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
-	box := component.Box{Title: t.Paint(style.Strong, "seats"), Right: classTotals(seats), Focus: dialogLines == nil}
+	totals := classTotals(seats, m.cfg.Room.currentAssignment())
+	box := component.Box{Title: t.Paint(style.Strong, "seats"), Right: totals, Focus: dialogLines == nil}
 
 	lines = append(lines, box.Render(t, append(tableLines, details...), m.w, height)...)
 	lines = append(lines, dialogLines...)
@@ -209,33 +212,29 @@ func scoreOf(l *data.Lesson) (right, asked int) {
 	return right, asked
 }
 
-// classTotals counts the participants who have finished their current lesson, and the answers of all
+// classTotals counts the participants who have completed the assignment, and the answers of all
 // participants. It returns "" if there is nothing to count.
-func classTotals(seats []Seat) string {
-	var started, done, right, asked int
+func classTotals(seats []Seat, a assignment) string {
+	var done, right, asked int
+	hasBegun := a.lesson != ""
 	for _, s := range seats {
 		if s.Snapshot == nil || s.Snapshot.Lesson == nil {
 			continue
 		}
-		seatRight, seatAsked := scoreOf(s.Snapshot.Lesson)
+		l := s.Snapshot.Lesson
+		seatRight, seatAsked := scoreOf(l)
 		right += seatRight
 		asked += seatAsked
-		if s.Snapshot.Lesson.Name == "" {
-			continue
-		}
-		started++
-		if s.Snapshot.Lesson.Passed() {
+		hasBegun = hasBegun || l.Name != "" || len(l.Earlier) > 0
+		if a.isCompletedBy(*l) || slices.ContainsFunc(l.Earlier, a.isCompletedBy) {
 			done++
 		}
 	}
-	answers := fmt.Sprintf("%d of %d answers correct", right, asked)
-	switch {
-	case started > 0:
-		return fmt.Sprintf("class: %d of %d done, %s", done, started, answers)
-	case asked > 0:
-		return "class: " + answers
+	if !hasBegun {
+		return ""
 	}
-	return ""
+	name := cmp.Or(a.lesson, "any lesson")
+	return fmt.Sprintf("class: %d of %d done (%s), %d of %d answers correct", done, countTaken(seats), name, right, asked)
 }
 
 // answer is a participant's answer to one question, or the participant's repair of a hidden fault.

@@ -28,5 +28,5 @@ func TestScoreStaysBetweenLessons(t *testing.T) {
 	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{ended}}
 	var m Model
 	require.Contains(t, m.seatCells(seat), "1/1")
-	require.Equal(t, "class: 1 of 1 answers correct", classTotals([]Seat{seat}))
+	require.Equal(t, "class: 1 of 1 done (any lesson), 1 of 1 answers correct", classTotals([]Seat{seat}, assignment{}))
 }

@@ -293,14 +293,50 @@ func TestTableShowsAnswersAndScores(t *testing.T) {
 	frame := f.press()
 	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 `, frame)
 	require.Regexp(t, `bob +degraded +on-call failed +fix\+2✗ b✓ +1/2 `, frame)
-	require.Contains(t, frame, "class: 0 of 2 done, 3 of 5 answers correct")
+	require.Contains(t, frame, "class: 0 of 2 done (any lesson), 3 of 5 answers correct")
 	require.Contains(t, frame, "a✗ What happens? nothing")
 	require.Contains(t, f.press("down"), "2 wrong actions: restart n2, heal n3")
 
 	*seats[0].Snapshot.Lesson = lesson.View{Name: "fencing", Step: 1, Steps: []lesson.StepView{question(0, 1)}}
 	frame = f.press()
 	require.Regexp(t, `ann +degraded +fencing done +a✗ +0/1 `, frame)
-	require.Contains(t, frame, "class: 1 of 2 done, 1 of 3 answers correct")
+	require.Contains(t, frame, "class: 1 of 2 done (any lesson), 1 of 3 answers correct")
+}
+
+func TestClassCountFollowsTheAssignedLesson(t *testing.T) {
+	f := newFixture(t)
+	ann := f.join("ann")
+	f.join("bob")
+	progress := f.room.Seats()[0].Snapshot.Lesson
+	begin := func(name string, step int, at time.Time) {
+		earlier := append(progress.Earlier, lesson.View{
+			Name:  progress.Name,
+			Step:  progress.Step,
+			Steps: progress.Steps,
+			Begun: progress.Begun,
+		})
+		*progress = lesson.View{Name: name, Step: step, Steps: make([]lesson.StepView, 1), Begun: at, Earlier: earlier}
+	}
+	const running, finished = 0, 1
+
+	begin("failover", finished, time.Now().Add(-time.Minute))
+	begin("fencing", running, time.Now().Add(-time.Second))
+	require.Contains(t, f.press(), "class: 1 of 2 done (any lesson)")
+
+	_, err := f.room.StartLesson(t.Context(), "failover")
+	require.NoError(t, err)
+	require.Contains(t, f.press(), "class: 0 of 2 done (failover)", "a run before the assignment does not count")
+	begin("fencing", finished, time.Now())
+	require.Contains(t, f.press(), "class: 0 of 2 done (failover)", "another lesson does not count")
+
+	begin("failover", finished, time.Now())
+	require.Contains(t, f.press(), "class: 1 of 2 done (failover)")
+	for _, next := range []string{"failover", "fencing", ""} {
+		begin(next, running, time.Now())
+		require.Contains(t, f.press(), "class: 1 of 2 done (failover)", "the next lesson is %q", next)
+	}
+	ann.leave()
+	require.Contains(t, f.press(), "class: 1 of 2 done (failover)")
 }
 
 func TestTrainerSeesTheJoinCodeInAnyWidth(t *testing.T) {
