@@ -22,10 +22,13 @@ const (
 	oldSamplesMax   = 256     // samples that remain of the time before recentMS
 	recentMS        = 100_000 // time that keeps the resolution sampleMS
 	sampleMS        = 250
-	clockStepMS     = 1000    // a longer step back of the clock starts a new history
 	latestTimeMS    = 1 << 43 // a time in the year 2248
 	visibleLagAfter = 0.1     // seconds of lag below which a follower that is in sync counts as not behind
 )
+
+// ClockStepMax is the longest step back of the clock after which a history or a recording waits for the clock to
+// catch up. Time synchronization causes steps of a few seconds, for example in WSL.
+const ClockStepMax = 15 * time.Second
 
 // Sample describes the cluster at one time, or during an interval if it was merged from several samples. A merged
 // sample has the worst state and the largest figures of its interval. Recordings store samples as JSON.
@@ -304,15 +307,15 @@ func (q QueueSample) Merge(other QueueSample) QueueSample {
 
 // Append returns h with a further sample. Like the built-in append, it may write to the spare capacity of h.
 //
-// Append ignores a sample that is invalid or not newer than the last one. If the sample is more than a second
-// older, the clock was set back, and the result holds only that sample.
+// Append ignores a sample that is invalid or not newer than the last one. If the sample is older by more than
+// [ClockStepMax], the result holds only that sample.
 func (h History) Append(s Sample) History {
 	validTimes := 0 <= s.From && s.From <= s.To && s.To <= latestTimeMS
 	if !validTimes || len(s.Nodes) > 2*pollersMax || len(s.Queues) > HistoryQueues {
 		return h
 	}
 	switch {
-	case s.From < h.End()-clockStepMS:
+	case s.From < h.End()-ClockStepMax.Milliseconds():
 		return History{s}
 	case len(h) > 0 && s.From <= h.End():
 		return h

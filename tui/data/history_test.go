@@ -84,6 +84,20 @@ func TestColumnsLeaveUnobservedTimeBlank(t *testing.T) {
 	require.Equal(t, []bool{false, true, true, true, false, false, true}, observed)
 }
 
+func TestHistoryRemainsAfterSmallStepsOfTheClock(t *testing.T) {
+	var h data.History
+	now := int64(60_000)
+	for range 20 {
+		for range 12 {
+			now += 250
+			h = h.Append(data.Sample{From: now, To: now})
+		}
+		require.Equal(t, now, h.End())
+		now -= 2000
+	}
+	require.EqualValues(t, 60_250, h[0].From)
+}
+
 func TestHistoryStartsAgainAfterTheClockIsSetBack(t *testing.T) {
 	h := data.History{{From: 60_000, To: 60_000}}
 	require.Equal(t, h, h.Append(data.Sample{From: 59_500, To: 59_500}))

@@ -373,3 +373,21 @@ func TestRecordingEndsWithTheFinalTotals(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, totals, last.Ledger)
 }
+
+func TestRecordingContinuesAfterTheClockIsSetBack(t *testing.T) {
+	const interval = 250 * time.Millisecond
+	for step, want := range map[time.Duration]time.Duration{
+		2 * time.Second: 39*interval - 2*time.Second, // the frames follow the clock
+		time.Hour:       38 * interval,               // only the interval of the step is missing
+	} {
+		path := filepath.Join(t.TempDir(), "run.baton")
+		snaps := sampleSnapshots(40)
+		for _, s := range snaps[10:] {
+			s.At = s.At.Add(-step)
+		}
+		write(t, path, snaps)
+		r, err := recording.Read(path)
+		require.NoError(t, err)
+		require.Equal(t, want, r.Time(r.Len()-1), "step of %v", step)
+	}
+}

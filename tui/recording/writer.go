@@ -39,6 +39,7 @@ type Writer struct {
 
 	// Only runWrite accesses the following fields.
 	previous    *data.Snapshot // snapshot of the last frame; nil before the first
+	elapsed     time.Duration  // time of the last frame since Header.At
 	last        map[string][]byte
 	frames      int
 	events      map[eventKey]struct{}
@@ -232,6 +233,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		w.frames = 0 // a segment starts with a key frame
 	}
 	switched := w.previous != nil && !s.SameCluster(w.previous)
+	w.elapsed = w.frameTime(s)
 	w.previous = s
 	if switched { // the frame is a key frame, and has all events and log lines of the snapshot
 		w.frames = 0
@@ -245,7 +247,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	f := frameLine{
 		Samples: s.History.After(w.historyEnd),
 		Switch:  switched,
-		T:       s.At.Sub(w.cfg.Header.At).Nanoseconds(),
+		T:       w.elapsed.Nanoseconds(),
 		Key:     w.frames%keyFrameInterval == 0,
 		Parts:   map[string]json.RawMessage{},
 	}
@@ -258,6 +260,20 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	f.Events = w.takeNewEvents(s)
 	f.Logs = w.takeNewLogs(s)
 	return w.writeFrameLine(f)
+}
+
+// frameTime returns the time of the next frame since Header.At. The result never decreases. It follows the wall
+// clock, because the times in the parts do. After a step back of more than [data.ClockStepMax], it follows the
+// monotonic clock, so that the frames remain playable.
+func (w *Writer) frameTime(s *data.Snapshot) time.Duration {
+	wall := s.At.Round(0).Sub(w.cfg.Header.At) // Round(0) strips the monotonic clock reading
+	if w.previous == nil {
+		return wall
+	}
+	if wall < w.elapsed-data.ClockStepMax {
+		return w.elapsed + max(0, s.At.Sub(w.previous.At))
+	}
+	return max(wall, w.elapsed)
 }
 
 // addChangedParts adds to f the parts that differ from their last written encoding, or all parts if f is a key
