@@ -49,7 +49,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		{
 			Keys:     []string{"ctrl+z"},
 			Label:    "suspend",
-			Help:     "suspend the console; nodes keep running",
+			Help:     m.suspension.help(),
 			Unlisted: m.cfg.Remote,
 			Run:      m.suspendToShell,
 		},

@@ -77,7 +77,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 		ctx:        ctx,
 		router:     r,
 		playback:   playback.New(ctx, r, cfg.Player),
-		suspension: &suspension{},
+		suspension: &suspension{cutsLinks: cfg.Launched},
 		mouse:      !cfg.NoMouse,
 		menu:       actionmenu.New(ctx, cfg.Source, cfg.CLI, func() keymap.Map { return r.collectKeys(keymap.Menu) }),
 	}

@@ -141,6 +141,30 @@ echo "left with $?"`
 	c.typed("q") // a single key is enough
 	require.Zero(t, c.waitExit())
 	require.Contains(t, c.output(), "left with 0")
+	require.NotContains(t, c.output(), "serves no clients", "an attached console has no links")
+}
+
+// The links of a demo run in the console's process, so they stop with the console.
+func TestSuspendedDemoPrintsANotice(t *testing.T) {
+	batontest.Long(t, "starts servers")
+	t.Parallel()
+	const shell = `set -m
+"$0" demo --base-port "$1" --record off
+echo "back in the shell"
+read line
+fg`
+	base := fmt.Sprint(clustertest.FreeBase(t))
+	c := onTerminal(t, t.TempDir(), exec.Command("/bin/sh", "-c", shell, os.Getenv(builtAs), base))
+	c.until("HEALTHY")
+	c.typed("\x1a") // ctrl+z
+	c.until("back in the shell")
+	suspended := c.output()
+
+	c.typed("\n")
+	c.awaitModes(true)
+	c.typed("qy")
+	require.Zero(t, c.waitExit())
+	require.Contains(t, suspended, "The cluster serves no clients")
 }
 
 // awaitModes waits until the alternate screen and mouse reporting are both on or both off.
