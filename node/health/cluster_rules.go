@@ -191,7 +191,9 @@ func (f *finder) addNoLeader() {
 		p.Kind = QuorumLost
 		state = "no quorum"
 	}
-	f.addOutage(p, f.age(NoLeader, wholeCluster), state, cause)
+	age, atLeast := f.outageAge()
+	p.AtLeast = atLeast
+	f.addOutage(p, age, state, cause)
 }
 
 // voterStates describes which nodes can take part in an election.
@@ -253,12 +255,16 @@ func (f *finder) explainNoLeader() string {
 func (f *finder) reportedNoLeaderReason() string {
 	why := "no reachable node is the leader"
 	for s := range f.members {
-		hasOwnProblem := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s) || s.ZooKeeper.JoinError != ""
-		if s.Reason != "" && !hasOwnProblem {
+		if s.Reason != "" && !hasOwnProblem(s) {
 			why = s.Reason
 		}
 	}
 	return why
+}
+
+// hasOwnProblem reports whether a node has a fault that can keep it from following a leader that serves.
+func hasOwnProblem(s *adminapi.Status) bool {
+	return s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s) || s.ZooKeeper.JoinError != ""
 }
 
 // addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces p.Remedy.

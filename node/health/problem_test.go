@@ -220,8 +220,8 @@ func TestIncidents(t *testing.T) {
 			c.n3.Link = nil
 		}),
 			"CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 nodes reachable, 2 required | baton member list\n" +
-				"WARN redundancy-lost n1 | down for at least 40s | baton member list\n" +
-				"WARN redundancy-lost n2 | down for at least 40s | baton member list"},
+				"WARN redundancy-lost n1 | down | baton member list\n" +
+				"WARN redundancy-lost n2 | down | baton member list"},
 		"unreachable follower": {once(func(c *cluster) {
 			c.n1.BrokenPaths = []adminapi.BrokenPath{{
 				From:    "n1",

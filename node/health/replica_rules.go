@@ -210,11 +210,12 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 	if n != nil && n.Unreachable == adminapi.NodeStarting {
 		state = startingState
 	}
-	if f.leader == nil {
-		age = max(age, f.age(NoLeader, wholeCluster))
+	seen := f.LastSeen[id]
+	if seen.IsZero() && f.leader == nil && f.wasLastLeader(id) { // another node may have failed during the outage
+		withoutLeader, _ := f.outageAge()
+		age = max(age, withoutLeader)
 	}
 	// A new leader does not know how long the node was down before the election, but the caller may.
-	seen := f.LastSeen[id]
 	p.AtLeast = p.AtLeast && seen.IsZero()
 	if !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
 		age = max(age, f.Now.Sub(seen))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/node/health"
 	"baton/node/pkg/escape"
 	"baton/repl/election"
@@ -48,12 +49,18 @@ func (s *Snapshot) onsets() (list []adminapi.Symptom) {
 	add := func(kind health.Kind, name string, since time.Time) {
 		list = append(list, adminapi.Symptom{Kind: string(kind), Name: name, Since: since})
 	}
-	if r := s.LastFailover(); r != nil {
+	o := s.LastOutage()
+	r := s.LastFailover()
+	switch {
+	case o != nil && o.Ongoing:
+		if o.Accuracy != failover.AtLeast { // otherwise the nodes may know an earlier start
+			add(health.NoLeader, "", o.Start)
+		}
+	case r != nil:
 		hasElection := !r.FalseAlarm() || s.Epoch > r.EpochBefore // ZooKeeper can show an epoch before its events arrive
 		if hasElection && (!r.Served() || s.isFailingOver()) {
 			since := r.Fault
-			o := s.LastOutage()
-			if o != nil && o.EpochBefore == r.EpochBefore && (o.Ongoing || o.HasElection()) {
+			if o != nil && o.EpochBefore == r.EpochBefore && o.HasElection() {
 				since = o.Start
 			}
 			add(health.NoLeader, "", since)
