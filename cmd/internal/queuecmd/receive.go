@@ -37,9 +37,9 @@ cannot represent, and leaves that message in the queue.
 ` + topicSourceHelp + `
 
 ` + transferEndHelp,
-		Example: "  baton receive orders --count 10\n" +
-			"  baton receive orders --idle 1s -o json | jq .body\n" +
-			"  baton receive orders --idle 1s -o json >> orders.jsonl",
+		Example: "  baton receive tasks --count 10\n" +
+			"  baton receive tasks --idle 1s -o json | jq .body\n" +
+			"  baton receive tasks --idle 1s -o json >> tasks.jsonl",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cli.IgnoreSIGPIPE() // keep running when the pipe closes, to acknowledge the messages already printed
 			markIfEndless(cmd, &opts)

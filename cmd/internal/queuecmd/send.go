@@ -300,11 +300,11 @@ func SendCommand() *cobra.Command {
 		Use:   "send QUEUE",
 		Short: "Send messages to a queue or topic",
 		Long:  sendHelp,
-		Example: "  baton send orders --body hello\n" +
-			"  baton send orders --body later --header AMQ_SCHEDULED_DELAY=60000\n" +
-			"  baton send orders --file order.xml --content-type application/xml\n" +
-			"  baton send orders --load orders.jsonl --window 100\n" +
-			"  seq 1 1000 | baton send orders --window 100",
+		Example: "  baton send tasks --body hello\n" +
+			"  baton send tasks --body later --header AMQ_SCHEDULED_DELAY=60000\n" +
+			"  baton send tasks --file task.xml --content-type application/xml\n" +
+			"  baton send tasks --load tasks.jsonl --window 100\n" +
+			"  seq 1 1000 | baton send tasks --window 100",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if window < 1 || window > windowMax {
 				return cli.UsageError("--window is %d: it must be between 1 and %d", window, windowMax)
