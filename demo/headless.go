@@ -122,7 +122,7 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	// Drain and check even if the run was interrupted.
 	ctx = context.WithoutCancel(ctx)
 	cfg.Progress("draining the queues and comparing the logs")
-	drainLoad(ctx, l, cfg.DrainTimeout, &report)
+	drainLoad(ctx, cfg, c, &report)
 	report.DurationMS = time.Since(began).Milliseconds()
 	awaitHealthy(ctx, cfg, c, &report)
 	addMessageCounts(&report, l)
@@ -142,14 +142,35 @@ func injectAndWatch(ctx context.Context, cfg Config, c *cluster.Cluster, began t
 	return faults
 }
 
-// drainLoad drains the queues within the timeout, and records the result in the report.
-func drainLoad(ctx context.Context, l *load.Load, timeout time.Duration, report *runreport.Report) {
-	drainCtx, cancel := context.WithTimeout(ctx, timeout)
-	err := l.Drain(drainCtx)
+// drainLoad drains the queues within cfg.DrainTimeout, and records the result in the report. It resumes paused
+// queues first, because only a delivery proves that a message still exists.
+func drainLoad(ctx context.Context, cfg Config, c *cluster.Cluster, report *runreport.Report) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
+	defer cancel()
+	var resuming sync.WaitGroup
+	resuming.Go(func() { resumeQueues(ctx, cfg, c) })
+	err := c.Load().Drain(ctx)
 	cancel()
+	resuming.Wait()
+
 	report.Drained = err == nil
 	if err != nil {
+		c.Load().Ledger().SuspectLoss()
 		report.Problems = append(report.Problems, err.Error())
+	}
+}
+
+// resumeQueues resumes the paused queues of the load. It retries until ctx is cancelled, because the cluster may
+// have no leader yet.
+func resumeQueues(ctx context.Context, cfg Config, c *cluster.Cluster) {
+	for {
+		resumed, err := c.ResumeLoadQueues(ctx)
+		for _, name := range resumed {
+			cfg.Progress("resumed the paused queue " + name)
+		}
+		if err == nil || !sleep.For(ctx, 100*time.Millisecond) {
+			return
+		}
 	}
 }
 

@@ -114,7 +114,6 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 	batontest.Long(t, "runs a load for seconds")
 	// The first leader confirms messages without delivering them, and the next leader loses them.
 	cfg := headlessConfig(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
-	cfg.DrainTimeout = 500 * time.Millisecond
 	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.NotZero(t, r.Lost)
@@ -123,6 +122,17 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 	require.True(t, r.Healthy)
 	require.Contains(t, r.Summary(), "FAILED\n")
 	require.Contains(t, r.Err().Error(), " lost")
+}
+
+func TestHeadlessFailsIfMessagesNeverArrive(t *testing.T) {
+	batontest.Long(t, "runs a load for seconds")
+	// The leader delivers nothing, and does not report its queues.
+	cfg := headlessConfig(t, time.Second, "", "hold")
+	cfg.DrainTimeout = 500 * time.Millisecond
+	r := runOnCluster(t, cfg)
+	require.ErrorContains(t, r.Err(), "were not received")
+	require.NotEmpty(t, r.Missing)
+	require.Contains(t, r.Summary(), "lost unknown")
 }
 
 func TestHeadlessFailsOnDivergedLogs(t *testing.T) {

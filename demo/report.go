@@ -21,15 +21,17 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	s := l.Summary()
 	rates := l.Rates()
 	r.Messages = &runreport.Messages{
-		Since:      runreport.SinceDemoStart,
-		Sent:       s.Sent,
-		Confirmed:  s.Confirmed,
-		Received:   s.Received,
-		Lost:       s.Outstanding,
-		Duplicates: s.Duplicates,
-		OutOfOrder: s.OutOfOrder,
-		InDoubt:    s.InDoubt,
-		Resent:     s.Resent,
+		Since:       runreport.SinceDemoStart,
+		Sent:        s.Sent,
+		Confirmed:   s.Confirmed,
+		Received:    s.Received,
+		Lost:        s.Lost,
+		LossUnknown: s.LossUnknown,
+		Removed:     s.Removed,
+		Duplicates:  s.Duplicates,
+		OutOfOrder:  s.OutOfOrder,
+		InDoubt:     s.InDoubt,
+		Resent:      s.Resent,
 	}
 	r.Refused = s.Refused
 	r.Acked = s.Acked
@@ -43,7 +45,7 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	for _, k := range l.Missing(missingMax) {
 		r.Missing = append(r.Missing, k.String())
 	}
-	r.Problems = append(r.Problems, s.Violations(true)...) // the queues are drained
+	r.Problems = append(r.Problems, s.Violations(r.Drained)...)
 }
 
 // describeState returns the role and state of a running node, or else the state of its process.

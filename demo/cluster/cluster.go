@@ -453,11 +453,13 @@ func (c *Cluster) startMember(m *member) error {
 func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
 	cfg.Addresses = c.ClientAddresses()
 	cfg.OnReceipt = c.tracker.Receipt
+	started := time.Now()
 	l, err := load.Start(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("start the load: %w", err)
 	}
 	c.load.Store(l)
+	c.wg.Go(func() { c.runLossCheck(l, started) })
 	return l, nil
 }
 

@@ -5,7 +5,7 @@
 // connection failed first. A producer may resend an in-doubt message with the same deduplication
 // ID, and the broker must store it only once. The ledger classifies messages as follows:
 //
-//	lost          violation: confirmed, but not received after the queue was drained
+//	lost          violation: confirmed, but it left its queue without a delivery or a removal
 //	phantom       violation: received, but never sent
 //	duplicate     violation: received again after a confirmed ACK, with a different
 //	          message ID, or on the same connection without the redelivered flag
@@ -15,6 +15,10 @@
 //	redelivered   allowed: received again before a confirmed ACK, either with the
 //	          redelivered flag or on a new connection
 //	recovered     allowed: received although it was in doubt or refused
+//	removed       allowed: confirmed, but an operator purged or moved it before its delivery
+//
+// The ledger cannot observe the queues. It counts a message as lost only in [Ledger.Resolve]. A message that
+// a client outside the run has received also counts as lost.
 //
 // Memory use does not grow with the length of a run. The ledger keeps eight bytes for each of the
 // last few thousand messages of a producer, and for older messages that are incomplete. A message
@@ -28,7 +32,6 @@ import (
 	"hash/fnv"
 	"slices"
 	"sync"
-	"time"
 )
 
 // Key identifies a message by its producer and its sequence number, which starts at 1.
@@ -67,7 +70,7 @@ type Summary struct {
 	InDoubt     uint64 `json:"in_doubt"`
 	Resent      uint64 `json:"resent"`      // in-doubt messages that were sent again
 	Received    uint64 `json:"received"`    // distinct messages received
-	Outstanding uint64 `json:"outstanding"` // confirmed messages not yet received; after a drain, these are lost
+	Outstanding uint64 `json:"outstanding"` // confirmed messages not received, including the lost and removed ones
 	Acked       uint64 `json:"acked"`       // ACKs that the broker confirmed
 	Recovered   uint64 `json:"recovered"`
 	Redelivered uint64 `json:"redelivered"` // number of legitimate redeliveries
@@ -75,10 +78,20 @@ type Summary struct {
 	OutOfOrder  uint64 `json:"out_of_order"`
 	Phantom     uint64 `json:"phantom"` // number of deliveries of messages that were never sent
 	Corrupt     uint64 `json:"corrupt"` // number of deliveries with a modified body
+
+	Lost    uint64 `json:"lost"`
+	Removed uint64 `json:"removed"`
+	// Unresolved counts the outstanding messages that may still be in their queues. It can include removed messages.
+	Unresolved uint64 `json:"unresolved"`
+	// LossUnknown means that messages may be lost, although Lost is 0.
+	LossUnknown bool `json:"loss_unknown"`
 }
 
-// Violations returns a description of each violated guarantee, or nil. Messages that were not
-// received count as lost only if the queues were drained.
+// Waiting returns the number of outstanding messages that count neither as lost nor as removed.
+func (s Summary) Waiting() uint64 { return s.Outstanding - s.Lost - s.Removed }
+
+// Violations returns a description of each violated guarantee, or nil. If the queues were drained,
+// the waiting messages count as lost too.
 func (s Summary) Violations(drained bool) []string {
 	var v []string
 	add := func(n uint64, what string) {
@@ -86,9 +99,11 @@ func (s Summary) Violations(drained bool) []string {
 			v = append(v, fmt.Sprintf("%d %s", n, what))
 		}
 	}
+	lost := s.Lost
 	if drained {
-		add(s.Outstanding, "lost")
+		lost += s.Waiting()
 	}
+	add(lost, "lost")
 	add(s.Duplicates, "duplicated")
 	add(s.OutOfOrder, "out of order")
 	add(s.Phantom, "never sent")
@@ -103,7 +118,9 @@ const (
 	inDoubt
 	received
 	acked
-	late // the message arrived after a later message from the same producer
+	late      // the message arrived after a later message from the same producer
+	removable // the message was sent before a removal from its queue, and not received by then
+	absent    // the message has left its queue without a delivery
 )
 
 type entry struct {
@@ -130,12 +147,20 @@ func (e entry) hasOutcome() bool { return e.has(confirmed | refused | inDoubt) }
 const window = 4096
 
 type producer struct {
+	queue      *queue
 	ordered    bool
 	base       uint64            // highest sequence number that has been evicted from the entries slice
 	incomplete map[uint64]*entry // evicted messages that still await a send result, delivery or ACK
 	entries    []entry           // state of the recent messages, starting at sequence number base+1
 	highest    uint64            // highest sequence number received
+
+	lastConfirmed uint64 // highest sequence number confirmed
+	marked        uint64 // value of lastConfirmed at the latest mark of the queue
+	resolved      uint64 // value of marked at the latest resolved mark
 }
+
+// lastSeq returns the highest sequence number sent.
+func (p *producer) lastSeq() uint64 { return p.base + uint64(len(p.entries)) }
 
 // seqAt returns the sequence number of p.entries[i]. The entries start right after p.base.
 func (p *producer) seqAt(i int) uint64 { return p.base + 1 + uint64(i) }
@@ -165,7 +190,7 @@ func (p *producer) slideWindow() {
 // evicted, and (nil, false) if it was never sent.
 func (p *producer) lookup(seq uint64) (e *entry, sent bool) {
 	switch {
-	case seq == 0 || seq > p.base+uint64(len(p.entries)):
+	case seq == 0 || seq > p.lastSeq():
 		return nil, false
 	case seq > p.base:
 		firstSeq := p.seqAt(0)
@@ -179,18 +204,26 @@ func (p *producer) lookup(seq uint64) (e *entry, sent bool) {
 type Ledger struct {
 	mu        sync.Mutex
 	producers []*producer
-	sum       Summary
-
-	lostAfter        map[Key]uint64 // for each outstanding message, the receive count at which it is considered lost
-	lostAfterUpdated time.Time
+	queues    map[string]*queue
+	sum       Summary // the counts that the queues do not hold
 }
 
-// AddProducer registers a producer and returns its number. Set ordered if the producer sends to one
-// queue with one consumer. The ledger then checks the order of its messages.
-func (l *Ledger) AddProducer(ordered bool) int {
+// AddProducer registers a producer for the named queue, and returns its number. Set ordered if the
+// queue has one consumer. The ledger then checks the order of its messages.
+func (l *Ledger) AddProducer(queueName string, ordered bool) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers = append(l.producers, &producer{ordered: ordered, incomplete: map[uint64]*entry{}})
+	if l.queues == nil {
+		l.queues = map[string]*queue{}
+	}
+	q := l.queues[queueName]
+	if q == nil {
+		q = &queue{movedTo: map[string]uint64{}}
+		l.queues[queueName] = q
+	}
+	p := &producer{queue: q, ordered: ordered, incomplete: map[uint64]*entry{}}
+	q.producers = append(q.producers, p)
+	l.producers = append(l.producers, p)
 	return len(l.producers) - 1
 }
 
@@ -203,7 +236,7 @@ func (l *Ledger) Sent(number int) Key {
 	p.slideWindow()
 	p.entries = append(p.entries, entry{})
 	l.sum.Sent++
-	return Key{Producer: number, Seq: p.base + uint64(len(p.entries))}
+	return Key{Producer: number, Seq: p.lastSeq()}
 }
 
 // findEntry is like [producer.lookup], and also returns the producer. The caller must hold l.mu.
@@ -241,19 +274,22 @@ func (l *Ledger) InDoubt(k Key) { l.setOutcome(k, inDoubt, &l.sum.InDoubt) }
 func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, e, _ := l.findEntry(k)
+	p, e, _ := l.findEntry(k)
 	if e == nil || e.hasOutcome() {
 		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or already has an outcome", outcome, k))
 	}
 	e.bits |= outcome
 	*counter++
+	if outcome == confirmed {
+		p.lastConfirmed = max(p.lastConfirmed, k.Seq)
+	}
 	switch {
 	case outcome != confirmed && e.has(received): // the message has arrived without a confirmation
 		l.sum.Recovered++
 	case outcome == confirmed && !e.has(received):
-		l.sum.Outstanding++
+		p.queue.addOutstanding(e)
 	case outcome == confirmed && e.has(late):
-		l.sum.OutOfOrder++
+		p.queue.outOfOrder++
 	}
 }
 
@@ -305,7 +341,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 // counts as out of order only once it is confirmed. The caller must hold l.mu.
 func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 	if e.has(confirmed) {
-		l.sum.Outstanding--
+		p.queue.removeOutstanding(e)
 	}
 	if e.has(refused | inDoubt) {
 		l.sum.Recovered++
@@ -314,10 +350,10 @@ func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 		p.highest = seq
 		return
 	}
-	if p.ordered {
+	if p.ordered && !e.has(removable) { // a move can change the order
 		e.bits |= late
 		if e.has(confirmed) {
-			l.sum.OutOfOrder++
+			p.queue.outOfOrder++
 		}
 	}
 }
@@ -337,30 +373,30 @@ func (l *Ledger) Acked(k Key) {
 func (l *Ledger) Summary() Summary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.sum
+	s := l.sum
+	for _, q := range l.queues {
+		q.addTo(&s)
+	}
+	s.LossUnknown = s.LossUnknown && s.Lost == 0
+	return s
 }
 
 // Missing returns up to limit messages that were confirmed but not received, ordered by producer
-// and sequence number.
+// and sequence number. It omits the messages that an operator may have removed.
 func (l *Ledger) Missing(limit int) []Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.missingLocked(limit)
-}
-
-// missingLocked implements Missing. The caller must hold l.mu.
-func (l *Ledger) missingLocked(limit int) []Key {
 	var missing []Key
 	for number, p := range l.producers {
 		var keys []Key
 		for seq, e := range p.incomplete {
-			if e.outstanding() {
+			if e.outstanding() && !e.has(removable) {
 				keys = append(keys, Key{Producer: number, Seq: seq})
 			}
 		}
 		slices.SortFunc(keys, func(a, b Key) int { return cmp.Compare(a.Seq, b.Seq) })
 		for i, e := range p.entries {
-			if e.outstanding() {
+			if e.outstanding() && !e.has(removable) {
 				keys = append(keys, Key{Producer: number, Seq: p.seqAt(i)})
 			}
 		}
@@ -368,50 +404,3 @@ func (l *Ledger) missingLocked(limit int) []Key {
 	}
 	return missing[:min(limit, len(missing))]
 }
-
-// maxOvertakingMessages is the number of later messages that must overtake an outstanding message before it
-// counts as lost. Queues are FIFO and prefetch is bounded, so normal reordering stays far below it.
-const maxOvertakingMessages = 2000
-
-// maxTrackedMessages limits the number of outstanding messages that Overdue tracks.
-const maxTrackedMessages = 1000
-
-// Overdue estimates the number of lost messages while the load is running. A confirmed message
-// counts as lost once 2000 later messages have overtaken it, including one from the same producer.
-// An outage or a paused consumer therefore does not increase the count.
-// The set of outstanding messages is refreshed at most once per second.
-func (l *Ledger) Overdue(now time.Time) (lost uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now.Sub(l.lostAfterUpdated) >= time.Second {
-		l.lostAfter = l.overdueLimitsLocked()
-		l.lostAfterUpdated = now
-	}
-	for k, limit := range l.lostAfter {
-		_, e, _ := l.findEntry(k)
-		missing := e != nil && !e.has(received)
-		if missing && l.sum.Received > limit && l.isOvertaken(k) {
-			lost++
-		}
-	}
-	return lost
-}
-
-// overdueLimitsLocked returns, for each outstanding message, the total of received messages above which it
-// counts as lost. An overtaken message keeps its limit from l.lostAfter. The caller must hold l.mu.
-func (l *Ledger) overdueLimitsLocked() map[Key]uint64 {
-	// A message may wait behind the whole backlog, so only deliveries beyond that overtake it.
-	newLimit := l.sum.Received + l.sum.Outstanding + maxOvertakingMessages
-	limits := map[Key]uint64{}
-	for _, k := range l.missingLocked(maxTrackedMessages) {
-		if l.isOvertaken(k) {
-			limits[k] = cmp.Or(l.lostAfter[k], newLimit)
-		} else {
-			limits[k] = newLimit
-		}
-	}
-	return limits
-}
-
-// isOvertaken reports whether a later message from the same producer has been received.
-func (l *Ledger) isOvertaken(k Key) bool { return l.producers[k.Producer].highest > k.Seq }

@@ -18,7 +18,7 @@ import (
 // it, with these suffixes: "!" redelivered, "/3" on connection 3, "=b" with message ID b, "~"
 // corrupt.
 func replayHistory(t *testing.T, l *ledger.Ledger, history string) ledger.Summary {
-	p := l.AddProducer(true)
+	p := l.AddProducer("orders", true)
 	for w := range strings.FieldsSeq(history) {
 		if w == "s" {
 			l.Sent(p)
@@ -76,13 +76,13 @@ func TestLedgerClassifiesHistories(t *testing.T) {
 		{
 			"confirmed message is lost",
 			"s r1 s r2 g2 a2",
-			ledger.Summary{Sent: 2, Confirmed: 2, Received: 1, Acked: 1, Outstanding: 1},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 1, Acked: 1, Outstanding: 1, Unresolved: 1},
 			[]string{"1 lost"},
 		},
 		{
 			"one of three confirmed messages is lost",
 			"s r1 s r2 s r3 g1 g3",
-			ledger.Summary{Sent: 3, Confirmed: 3, Received: 2, Outstanding: 1},
+			ledger.Summary{Sent: 3, Confirmed: 3, Received: 2, Outstanding: 1, Unresolved: 1},
 			[]string{"1 lost"},
 		},
 		{
@@ -203,7 +203,7 @@ func TestUndeliveredMessageCountsAsLostOnlyAfterDrain(t *testing.T) {
 
 func TestOrderIsCheckedOnlyWithOneConsumer(t *testing.T) {
 	l := &ledger.Ledger{}
-	p := l.AddProducer(false)
+	p := l.AddProducer("orders", false)
 	a, b := l.Sent(p), l.Sent(p)
 	l.Confirmed(a)
 	l.Confirmed(b)
@@ -214,7 +214,7 @@ func TestOrderIsCheckedOnlyWithOneConsumer(t *testing.T) {
 
 func TestRecordingSecondSendOutcomePanics(t *testing.T) {
 	l := &ledger.Ledger{}
-	k := l.Sent(l.AddProducer(true))
+	k := l.Sent(l.AddProducer("orders", true))
 	l.Confirmed(k)
 	require.Panics(t, func() { l.InDoubt(k) })
 	require.Panics(t, func() { l.Confirmed(ledger.Key{Producer: 5, Seq: 1}) })
@@ -227,7 +227,7 @@ func TestRandomHistories(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		l, n := &ledger.Ledger{}, 1+r.IntN(200)
-		p := l.AddProducer(true)
+		p := l.AddProducer("orders", true)
 		skip, skipped := r.IntN(n), uint64(0)
 		conn := 1
 		for i := range n {

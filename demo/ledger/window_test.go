@@ -2,7 +2,6 @@ package ledger_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,7 +21,7 @@ func completeMessages(l *ledger.Ledger, p, n int) {
 // The ledger retains only recent and incomplete messages.
 func TestLedgerMemoryIsBounded(t *testing.T) {
 	l := &ledger.Ledger{}
-	p := l.AddProducer(true)
+	p := l.AddProducer("orders", true)
 	open := 0
 	for i := range 250 {
 		completeMessages(l, p, 4000)
@@ -39,7 +38,7 @@ func TestLedgerMemoryIsBounded(t *testing.T) {
 // Messages outside of the window are classified like recent ones.
 func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	l := &ledger.Ledger{}
-	p := l.AddProducer(true)
+	p := l.AddProducer("orders", true)
 	at := ledger.Delivery{MessageID: "m", Connection: 1}
 	again := ledger.Delivery{MessageID: "m", Connection: 2, Redelivered: true}
 	over := l.Sent(p)
@@ -81,31 +80,4 @@ func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	require.Panics(t, func() { l.Confirmed(over) }, "it has its outcome")
 	completeMessages(l, p, 50_000)
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10), "and after as many again")
-}
-
-func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
-	l := &ledger.Ledger{}
-	now := time.Unix(1700000000, 0)
-	p := l.AddProducer(false)
-	missing := l.Sent(p)
-	l.Confirmed(missing)
-	require.Zero(t, l.Overdue(now))
-	require.Zero(t, l.Overdue(now.Add(time.Hour)), "an outage is not a loss")
-	completeMessages(l, p, 2001)
-	require.Zero(t, l.Overdue(now.Add(2*time.Hour)))
-	completeMessages(l, p, 1)
-	require.Equal(t, uint64(1), l.Overdue(now.Add(3*time.Hour)))
-	l.Received(missing, ledger.Delivery{})
-	require.Zero(t, l.Overdue(now.Add(4*time.Hour)))
-}
-
-func TestOverdueIgnoresAPausedQueue(t *testing.T) {
-	l := &ledger.Ledger{}
-	now := time.Unix(1700000000, 0)
-	paused := l.AddProducer(true)
-	other := l.AddProducer(true)
-	l.Confirmed(l.Sent(paused))
-	require.Zero(t, l.Overdue(now))
-	completeMessages(l, other, 5000)
-	require.Zero(t, l.Overdue(now.Add(time.Second)))
 }

@@ -126,7 +126,6 @@ type State struct {
 	Events    []adminapi.Event // recent events, with Seq renumbered in arrival order
 	ZKDown    bool
 	Queues    []adminapi.Queue // recent queue statistics from the leader
-	QueuesAt  time.Time        // when Queues was requested; Messages was read after the response
 	Nacks     uint64           // number of NACKs sent for poison messages
 	CLIFlags  string           // flags that select this cluster in a suggested baton command
 

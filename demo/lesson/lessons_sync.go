@@ -50,7 +50,7 @@ func (r *syncRun) startStep(story string) Step {
 			Text: "all nodes use " + r.result.Sync + ", and the queues have a backlog",
 			Holds: func(s *Observation) bool {
 				isReady := s.Now.AllInSync && everyNode(s.Now.Nodes, hasMode)
-				return s.Acted && isReady && s.Now.Messages.Outstanding > backlogMin
+				return s.Acted && isReady && s.Now.Messages.Waiting() > backlogMin
 			},
 		}},
 	}
@@ -60,30 +60,38 @@ func (r *syncRun) startStep(story string) Step {
 const noLossByChance = "No confirmed message was lost this time. Your fault came at a moment when every confirmed " +
 	"message was safe, which this sync mode does not guarantee. To see a loss, start again and let the lesson inject the fault."
 
+// lossHiddenByRemoval explains a run in which the ledger cannot distinguish lost messages from removed ones.
+const lossHiddenByRemoval = "The number of lost messages is unknown, because you also removed messages from the queues. " +
+	"To see the loss, start again and leave the queues unchanged."
+
 // countStep completes a step that has a story and a question. The step waits until the queues are drained. Under the weak
-// mode, a confirmed message must then be missing, unless the learner has chosen the time of the fault. Otherwise,
-// none may be missing.
+// mode, a confirmed message must then be missing, unless the learner has chosen the time of the fault or has
+// removed messages. Otherwise, none may be missing.
 func (r *syncRun) countStep(step Step, explanation string) Step {
 	step.Title = "Count the lost messages"
 	step.Verb = stopProducers
 	step.Checks = []Check{{
 		Text: "the queues are empty, and the messages are counted",
 		Holds: func(s *Observation) bool {
-			lost := s.Now.Messages.Outstanding > 0
-			lossIsUncertain := r.isWeak() && s.LearnerActed
+			lost := s.Now.Messages.Lost > 0
+			lossIsUncertain := r.isWeak() && (s.LearnerActed || s.Now.Messages.Removed > 0)
 			return queuesDrained(s) && (lost == r.isWeak() || lossIsUncertain)
 		},
 	}}
 	step.Forbidden = pick(r, nil, []Check{messagesMissing()})
 	step.Explain = func(s *Observation) string {
-		if r.isWeak() && s.Now.Messages.Outstanding == 0 {
+		if s.Now.Messages.LossUnknown {
+			return lossHiddenByRemoval
+		}
+		if r.isWeak() && s.Now.Messages.Lost == 0 {
 			return noLossByChance
 		}
 		return explanation
 	}
 	step.Results = func(s *Observation) runreport.SyncResults {
 		r.result.Confirmed = s.Now.Messages.Confirmed
-		r.result.Lost = s.Now.Messages.Outstanding
+		r.result.Lost = s.Now.Messages.Lost
+		r.result.LossUnknown = s.Now.Messages.LossUnknown
 		if r.isWeak() {
 			return runreport.SyncResults{r.result}
 		}

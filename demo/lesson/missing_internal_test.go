@@ -8,10 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/runreport"
-	"baton/node/adminapi"
 )
 
 // scriptedCluster is an Environment whose state only the test changes.
@@ -20,7 +18,7 @@ type scriptedCluster struct{ state State }
 func (c *scriptedCluster) State(context.Context) State              { return c.state }
 func (c *scriptedCluster) Do(context.Context, string, string) error { return nil }
 
-// runWithMissingMessages performs a step on a cluster with empty queues and ten missing messages. It then polls
+// runWithMissingMessages performs a step on a cluster with ten lost messages. It then polls
 // for a minute of simulated time, and calls change before each poll.
 func runWithMissingMessages(t *testing.T, step Step, change func(*State)) *Session {
 	c := &scriptedCluster{State{
@@ -29,13 +27,12 @@ func runWithMissingMessages(t *testing.T, step Step, change func(*State)) *Sessi
 		Healthy:    true,
 		Nodes:      []Node{{ID: "n1", Up: true, Responding: true}},
 		LoadQueues: []string{"orders"},
-		Messages:   ledger.Summary{Sent: 100, Confirmed: 100, Received: 90, Outstanding: 10},
+		Messages:   ledger.Summary{Sent: 100, Confirmed: 100, Received: 90, Outstanding: 10, Lost: 10},
 	}}
 	s := NewSession(Lesson{Steps: func() []Step { return []Step{step} }}, c, false)
 	require.NoError(t, s.Act(t.Context()))
 	for range 60 {
 		c.state.At = c.state.At.Add(time.Second)
-		c.state.QueuesAt = c.state.At
 		change(&c.state)
 		s.Poll(t.Context())
 	}
@@ -55,19 +52,22 @@ func TestLastStepStopsIfMessagesAreMissing(t *testing.T) {
 }
 
 func TestLastStepWaitsIfMessagesMayStillArrive(t *testing.T) {
-	lastRead := time.Now()
-	for name, change := range map[string]func(*State){
-		"the queue list cannot be read": func(s *State) { s.QueuesAt = lastRead },
-		"the queue list was never read": func(s *State) { s.QueuesAt = time.Time{} },
-		"a queue has messages":          func(s *State) { s.Queues = []adminapi.Queue{{Name: "orders", Depth: 10}} },
-		"the small queue has messages":  func(s *State) { s.Queues = []adminapi.Queue{{Name: fault.SmallQueue, Depth: 10}} },
-		"messages still arrive":         func(s *State) { s.Messages.Received++ },
-		"there is no leader":            func(s *State) { s.Leader = "" },
-		"the leader does not respond":   func(s *State) { s.Nodes[0].Responding = false },
-		"a commit is not applied":       func(s *State) { s.Nodes[0].Status.Positions.Commit = 1 },
-	} {
-		s := runWithMissingMessages(t, verifyStep(), change)
-		assert.NoError(t, s.Err(), name)
+	s := runWithMissingMessages(t, verifyStep(), func(s *State) {
+		s.Messages.Lost = 0
+		s.Messages.Unresolved = 10
+	})
+	assert.NoError(t, s.Err())
+	assert.False(t, s.View().Steps[0].Ready)
+}
+
+func TestLastStepPassesIfMessagesWereRemoved(t *testing.T) {
+	for _, step := range []Step{verifyStep(), lastStep(partitionLesson()), new(syncRun).countStep(Step{}, "")} {
+		s := runWithMissingMessages(t, step, func(s *State) {
+			s.Messages.Lost = 0
+			s.Messages.Removed = 10
+		})
+		assert.NoError(t, s.Err(), step.Checks[0].Text)
+		assert.True(t, s.View().Steps[0].Ready, step.Checks[0].Text)
 	}
 }
 

@@ -2,7 +2,6 @@ package lesson
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -134,8 +133,7 @@ func verifyStep() Step {
 		Text: "every confirmed message was received",
 		Holds: func(s *Observation) bool {
 			m := s.Now.Messages
-			lastSendsEnded := m.Sent == m.Confirmed+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second
-			return s.Acted && lastSendsEnded && m.Outstanding == 0 && m.Confirmed > 0
+			return queuesDrained(s) && m.Lost == 0 && m.Confirmed > 0
 		},
 	}
 	return Step{
@@ -247,33 +245,19 @@ func isFollower(text, key string) Check {
 	}
 }
 
-// queuesDrained reports whether the queues have been empty, and the message counts stable, for three seconds
-// since the action. A confirmed message that is still missing is then lost.
+// queuesDrained reports whether the producers have stopped, and every confirmed message is received, removed or lost.
 func queuesDrained(s *Observation) bool {
-	// Measure the time between two queue lists, so that neither a failed request nor a paused machine counts.
-	listed := *s
-	listed.Now.At = s.Now.QueuesAt
-	counts := s.Now.Messages
-	mayBeQueued := s.Now.Leader == "" || totalDepth(&s.Now) > 0
-	value := fmt.Sprint(counts.Received, counts.Outstanding)
-	if !s.Acted || mayBeQueued {
-		restartTimer(&listed, "counts", value)
-		return false
-	}
-	return unchangedFor(&listed, "counts", value, 3*time.Second)
+	m := s.Now.Messages
+	lastSendsEnded := m.Sent == m.Confirmed+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second
+	return s.Acted && lastSendsEnded && m.Unresolved == 0
 }
 
 // messagesMissing detects confirmed messages that can no longer reach the consumers. It is meant for Step.Forbidden
 // in a step that stops the producers. The demo cannot distinguish a loss from a delivery to another client.
 func messagesMissing() Check {
 	return Check{
-		Text: "confirmed messages are missing. They were lost, or they left the queues without reaching " +
-			"the demo's consumers, for example through \"baton receive\"",
-		Holds: func(s *Observation) bool {
-			drained := queuesDrained(s) && smallQueue(&s.Now).Depth == 0
-			leader := s.Now.Node(s.Now.Leader)
-			allApplied := leader.Responding && leader.Status.Positions.Applied >= leader.Status.Positions.Commit
-			return drained && allApplied && s.Now.Messages.Outstanding > 0
-		},
+		Text: "confirmed messages are missing. They were lost, or another client has received them, " +
+			"for example through \"baton receive\"",
+		Holds: func(s *Observation) bool { return queuesDrained(s) && s.Now.Messages.Lost > 0 },
 	}
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,9 +13,8 @@ import (
 const drainQuietTime = 300 * time.Millisecond
 
 // Drain stops the producers, waits for their pending sends, and resumes paused consumers. It
-// returns when every confirmed message has been received and no further message has arrived for
-// drainQuietTime. It returns an error if ctx is cancelled first. In that case, outstanding messages
-// are not necessarily lost.
+// returns when the ledger has no unresolved message and no further message has arrived for
+// drainQuietTime. It returns an error if a confirmed message was lost, or if ctx is cancelled first.
 func (l *Load) Drain(ctx context.Context) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
@@ -26,7 +26,18 @@ func (l *Load) Drain(ctx context.Context) error {
 	if err := l.waitProducers(ctx); err != nil {
 		return err
 	}
-	return l.waitReceived(ctx)
+	err := l.waitResolved(ctx)
+	if err != nil {
+		return err
+	}
+	s := l.Summary()
+	if s.Lost > 0 {
+		return fmt.Errorf("%d confirmed messages left the queues without reaching the demo's consumers", s.Lost)
+	}
+	if s.LossUnknown {
+		return errors.New("cannot distinguish the removed messages from messages that a failover may have lost")
+	}
+	return nil
 }
 
 // waitProducers waits until the producers have finished their pending sends and exited.
@@ -44,9 +55,9 @@ func (l *Load) waitProducers(ctx context.Context) error {
 	return nil
 }
 
-// waitReceived waits until every confirmed message has been received and the ledger has not changed for
+// waitResolved waits until the ledger has no unresolved message and has not changed for
 // drainQuietTime.
-func (l *Load) waitReceived(ctx context.Context) error {
+func (l *Load) waitResolved(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	last := l.ledger.Summary()
@@ -55,14 +66,14 @@ func (l *Load) waitReceived(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("cannot drain the queues: %d confirmed messages were not received: %w",
-				l.ledger.Summary().Outstanding, ctx.Err())
+				l.ledger.Summary().Unresolved, ctx.Err())
 		case now := <-tick.C:
 			s := l.ledger.Summary()
 			if s != last {
 				last = s
 				lastChange = now
 			}
-			if s.Outstanding == 0 && now.Sub(lastChange) >= drainQuietTime {
+			if s.Unresolved == 0 && now.Sub(lastChange) >= drainQuietTime {
 				return nil
 			}
 		}

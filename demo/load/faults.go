@@ -151,7 +151,7 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	if err := do(); err != nil {
 		return err
 	}
-	producer := l.ledger.AddProducer(false) // the ledger does not check the order
+	producer := l.ledger.AddProducer(l.cfg.Queues[0], false) // the ledger does not check the order
 	l.prodWG.Go(func() {
 		defer c.Close()
 		l.sendMessage(l.sendCtx, c, producer, "/queue/"+l.cfg.Queues[0])

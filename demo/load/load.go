@@ -137,7 +137,7 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 	l.producers = append(l.producers, c)
 	l.mu.Unlock()
 	for range l.cfg.Window { // each sender has one unconfirmed send on the shared connection
-		producer := l.ledger.AddProducer(ordered)
+		producer := l.ledger.AddProducer(queue, ordered)
 		l.prodWG.Go(func() { l.runProducer(ctx, c, producer, "/queue/"+queue) })
 	}
 	return nil

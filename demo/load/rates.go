@@ -95,5 +95,5 @@ func (l *Load) Summary() ledger.Summary { return l.ledger.Summary() }
 // Missing returns up to limit messages that were confirmed but not yet received.
 func (l *Load) Missing(limit int) []ledger.Key { return l.ledger.Missing(limit) }
 
-// Overdue estimates the number of lost messages. See [ledger.Ledger.Overdue].
-func (l *Load) Overdue() uint64 { return l.ledger.Overdue(time.Now()) }
+// Ledger returns the ledger of the load. It counts lost messages only if the caller reports the state of the queues.
+func (l *Load) Ledger() *ledger.Ledger { return l.ledger }

@@ -98,9 +98,12 @@ func (r Report) writeMessages(b *strings.Builder) {
 	if m == nil {
 		return
 	}
-	fmt.Fprintf(b, "\nMessages since %s\n  sent %d, confirmed %d, received %d\n", m.Since, m.Sent, m.Confirmed, m.Received)
-	fmt.Fprintf(b, "  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
-		m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
+	fmt.Fprintf(b, "\nMessages since %s\n  sent %d, confirmed %d, received %d", m.Since, m.Sent, m.Confirmed, m.Received)
+	if m.Removed > 0 {
+		fmt.Fprintf(b, ", removed %d", m.Removed)
+	}
+	fmt.Fprintf(b, "\n  lost %s, duplicates %d, out of order %d, in doubt %d, resent %d\n",
+		FormatLost(m.Lost, m.LossUnknown), m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
 
 func (r Report) writeNodes(b *strings.Builder) {
@@ -197,10 +200,10 @@ func (r Report) writeMessagesMarkdown(b *strings.Builder) {
 		return
 	}
 	b.WriteString("\nMessages since " + m.Since + ":\n")
-	b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
-	b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
-	fmt.Fprintf(b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",
-		m.Sent, m.Confirmed, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
+	b.WriteString("\n| sent | confirmed | received | removed | lost | duplicates | out of order | in doubt | resent |\n")
+	b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprintf(b, "| %d | %d | %d | %d | %s | %d | %d | %d | %d |\n",
+		m.Sent, m.Confirmed, m.Received, m.Removed, FormatLost(m.Lost, m.LossUnknown), m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
 
 // writeComparisonMarkdown writes the table of outages by action, if there are any.

@@ -4,6 +4,7 @@
 package runreport
 
 import (
+	"strconv"
 	"time"
 
 	"baton/node/adminapi/failover"
@@ -42,11 +43,22 @@ type Messages struct {
 	Sent       uint64 `json:"sent"`
 	Confirmed  uint64 `json:"confirmed"`
 	Received   uint64 `json:"received"`
-	Lost       uint64 `json:"lost"` // confirmed messages that were not received
+	Lost       uint64 `json:"lost"`    // confirmed messages that left the queues without a delivery or a removal
+	Removed    uint64 `json:"removed"` // confirmed messages that an operator purged or moved
 	Duplicates uint64 `json:"duplicates"`
 	OutOfOrder uint64 `json:"out_of_order"`
 	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
 	Resent     uint64 `json:"resent"`   // in-doubt messages that the producer sent again
+	// LossUnknown means that messages may be lost, although Lost is 0.
+	LossUnknown bool `json:"loss_unknown,omitempty"`
+}
+
+// FormatLost returns a number of lost messages in decimal, or "unknown" if unknown is true.
+func FormatLost(lost uint64, unknown bool) string {
+	if unknown {
+		return "unknown"
+	}
+	return strconv.FormatUint(lost, 10)
 }
 
 // Failover describes the election that ends an outage. Its times count from At, the start of that outage.

@@ -11,7 +11,9 @@ import (
 type SyncResult struct {
 	Sync      string `json:"sync"`
 	Confirmed uint64 `json:"confirmed"`
-	Lost      uint64 `json:"lost"` // confirmed messages that no consumer has received
+	Lost      uint64 `json:"lost"` // confirmed messages that left the queues without a delivery or a removal
+	// LossUnknown means that messages may be lost, although Lost is 0.
+	LossUnknown bool `json:"loss_unknown,omitempty"`
 	// SlowDiskRate is the number of confirmed sends per second while all disks were slow; 0 if it was not measured.
 	SlowDiskRate uint64 `json:"slow_disk_rate,omitempty"`
 }
@@ -47,6 +49,9 @@ func (r SyncResults) Table() [][]string {
 	return append(table,
 		row("confirmed messages", func(s SyncResult) any { return s.Confirmed }),
 		row("confirmed, but never received", func(s SyncResult) any {
+			if s.LossUnknown {
+				return "unknown"
+			}
 			if s.Lost == 0 {
 				return "none"
 			}

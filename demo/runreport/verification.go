@@ -24,7 +24,7 @@ type Verification struct {
 	SendP99MS    float64 `json:"send_p99_ms"`
 
 	Faults      []Fault `json:"faults"`
-	Drained     bool    `json:"drained"` // if false, a message that counts as lost may still be in its queue
+	Drained     bool    `json:"drained"` // every confirmed message was received or removed
 	Healthy     bool    `json:"healthy"` // the cluster became healthy, apart from nodes that are expected to be down
 	ChainsEqual bool    `json:"chains_equal"`
 	Interrupted bool    `json:"interrupted"`

@@ -30,7 +30,7 @@ type Traffic struct {
 // Traffic returns the Traffic for a queue. No other client may use that queue.
 func (c *Cluster) Traffic(queue string) *Traffic {
 	t := &Traffic{c: c, queue: queue}
-	t.producer = t.ledger.AddProducer(false)
+	t.producer = t.ledger.AddProducer(queue, false)
 	return t
 }
 

@@ -186,16 +186,16 @@ type Ledger struct {
 	Sent       uint64
 	Confirmed  uint64
 	Received   uint64
-	Lost       uint64 // messages that were confirmed but never delivered
+	Lost       uint64 // confirmed messages that left the queues without a delivery or a removal
 	Duplicates uint64
 	OutOfOrder uint64
 	InDoubt    uint64 // outcome unknown: the connection failed before the receipt
 	Resent     uint64 // in-doubt messages that the producer sent again
 	Rate       float64
-	// Outstanding counts the confirmed messages that no consumer has received yet. It includes Lost.
-	Outstanding uint64 `json:",omitempty"`
-	// Unverified means that a failover may have lost outstanding messages, which Lost does not count yet.
-	Unverified bool `json:",omitempty"`
+	// Removed counts the confirmed messages that an operator has purged or moved before their delivery.
+	Removed uint64 `json:",omitempty"`
+	// LossUnknown means that messages may be lost, although Lost is 0.
+	LossUnknown bool `json:",omitempty"`
 	// Restarted means that a lesson has restarted the load generator, which resets the counters.
 	Restarted bool `json:",omitempty"`
 	// PausedQueue names the queue whose backlog results from a planned pause of its consumers, or is empty.

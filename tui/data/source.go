@@ -163,7 +163,6 @@ type Source struct {
 		queues  queueLog
 		seq     uint64
 		writes  writeLog
-		losses  lossCounter
 
 		sharedRuns []failover.Run // see shareRuns
 	}

@@ -33,7 +33,6 @@ func (s *Source) Snapshot() *Snapshot {
 	snap.applyCatchUpLimits()
 	snap.forecasts = &s.forecasts
 	snap.Derive()
-	s.countLosses(snap)
 	s.extendHistory(snap)
 	return snap
 }
@@ -47,14 +46,6 @@ func (s *Source) shareRuns(runs []failover.Run) []failover.Run {
 		s.mu.sharedRuns = runs
 	}
 	return s.mu.sharedRuns
-}
-
-// countLosses adds the losses that the load generator has not found yet to a derived snapshot.
-func (s *Source) countLosses(snap *Snapshot) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	snap.Ledger.Lost = max(snap.Ledger.Lost, s.mu.losses.update(snap))
-	snap.Ledger.Unverified = s.mu.losses.updateUnverified(snap)
 }
 
 // collectState copies the polled state into snap.

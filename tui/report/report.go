@@ -65,17 +65,18 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 // addMessages adds the load generator's counters to a report. Lost and duplicate messages are problems.
 func addMessages(r *runreport.Report, s *data.Snapshot) {
 	l := s.Ledger
-	l.Lost = s.Lost()
 	r.Messages = &runreport.Messages{
-		Since:      countedSince(s),
-		Sent:       l.Sent,
-		Confirmed:  l.Confirmed,
-		Received:   l.Received,
-		Lost:       l.Lost,
-		Duplicates: l.Duplicates,
-		OutOfOrder: l.OutOfOrder,
-		InDoubt:    l.InDoubt,
-		Resent:     l.Resent,
+		Since:       countedSince(s),
+		Sent:        l.Sent,
+		Confirmed:   l.Confirmed,
+		Received:    l.Received,
+		Lost:        l.Lost,
+		LossUnknown: l.LossUnknown,
+		Removed:     l.Removed,
+		Duplicates:  l.Duplicates,
+		OutOfOrder:  l.OutOfOrder,
+		InDoubt:     l.InDoubt,
+		Resent:      l.Resent,
 	}
 	if l.Lost > 0 {
 		text := english.Plural(int(l.Lost), "confirmed message was lost", "confirmed messages were lost")

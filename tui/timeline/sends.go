@@ -101,15 +101,15 @@ func (d *drawing) drawCounts(top, chart *row) {
 	switch {
 	case s.LossUnknown():
 		lost = t.Paint(style.Dim, "loss unknown")
-	case s.Lost() > 0:
-		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Lost())+" LOST ")
+	case s.Ledger.Lost > 0:
+		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Ledger.Lost)+" LOST ")
 	}
 	const rateWidth = 8
 	chart.figure = component.Fit(d.figureWidth-1, component.Fill(rate, rateWidth)+lost, lost)
 }
 
-// describeAnomalies lists the demo's messages that arrived out of order or twice, or whose outcome is unknown, as far
-// as they fit in w cells.
+// describeAnomalies lists the demo's messages that arrived out of order or twice, were removed, or have an unknown
+// outcome, as far as they fit in w cells.
 func (d *drawing) describeAnomalies(w int) string {
 	ledger := d.Snap.Ledger
 	var parts []string
@@ -118,6 +118,9 @@ func (d *drawing) describeAnomalies(w int) string {
 	}
 	if ledger.Duplicates > 0 {
 		parts = append(parts, textfmt.Count(int(ledger.Duplicates), "duplicate"))
+	}
+	if ledger.Removed > 0 {
+		parts = append(parts, component.Grouped(ledger.Removed)+" removed")
 	}
 	if ledger.InDoubt > 0 {
 		parts = append(parts, component.Grouped(ledger.InDoubt)+" in doubt")

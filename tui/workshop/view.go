@@ -132,8 +132,8 @@ func (m *Model) seatCells(s Seat) []string {
 	switch {
 	case snap.LossUnknown():
 		lost = "?"
-	case snap.Lost() > 0:
-		lost = t.Paint(style.Bad, fmt.Sprint(snap.Lost()))
+	case snap.Ledger.Lost > 0:
+		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
 	}
 	progress, answers, score := lessonCells(t, snap.Lesson)
 	return []string{

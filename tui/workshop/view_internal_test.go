@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/runreport"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/tuitest"
@@ -16,9 +15,9 @@ func TestTableShowsTheLossThatTheSeatShows(t *testing.T) {
 	lost := slices.IndexFunc(columns, func(c component.Column) bool { return c.Title == "LOST" })
 	seat := Seat{Login: "ann", Snapshot: tuitest.MustState("healthy")}
 	var m Model
-	seat.Snapshot.Ledger.Unverified = true
+	seat.Snapshot.Ledger.LossUnknown = true
 	require.Equal(t, "?", m.seatCells(seat)[lost])
-	seat.Snapshot.Lesson = &data.Lesson{Steps: []data.LessonStep{{Results: runreport.SyncResults{{Lost: 13}}}}}
+	seat.Snapshot.Ledger = data.Ledger{OK: true, Lost: 13}
 	require.Equal(t, "13", m.seatCells(seat)[lost])
 }
 

@@ -506,25 +506,26 @@ func startCluster(ctx context.Context, c *cluster.Cluster, workload load.Config)
 const drainTimeout = 2 * time.Second
 
 // shutDown stops the workload and the cluster, and prints the message counts and the outages.
-// Outstanding messages count as lost only if the queues were drained within drainTimeout. The recording,
-// which may be nil, gets the same counts.
+// The recording, which may be nil, gets the same counts.
 func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster, rec *recording.Writer) {
 	fmt.Fprintln(w, "stopping the workload and the nodes")
 	if workload := c.Load(); workload != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
-		err := workload.Drain(ctx)
+		_ = workload.Drain(ctx) // the counts show the messages that were not received
 		summary := workload.Summary()
 		recordTotals(rec, c)
 		if c.LoadRestarted() { // the outages below are those of the whole run
 			fmt.Fprint(w, "since the start of the last lesson on this cluster: ")
 		}
 		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Confirmed, summary.Received)
-		if err == nil {
-			fmt.Fprintf(w, ", lost %d\n", summary.Outstanding)
-		} else {
-			fmt.Fprintf(w, ", %d were lost or still in the queues\n", summary.Outstanding)
+		if summary.Removed > 0 {
+			fmt.Fprintf(w, ", removed %d", summary.Removed)
 		}
+		if summary.Waiting() > 0 {
+			fmt.Fprintf(w, ", not yet received %d", summary.Waiting())
+		}
+		fmt.Fprintf(w, ", lost %s\n", runreport.FormatLost(summary.Lost, summary.LossUnknown))
 	}
 	fmt.Fprint(w, runreport.OutagesText(runreport.NewOutages(c.Outages(), time.Now())))
 	if err := c.Close(); err != nil {

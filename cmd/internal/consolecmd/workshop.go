@@ -22,6 +22,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
+	"baton/demo/runreport"
 	"baton/node/pkg/atomicfile"
 	"baton/node/pkg/bytesize"
 	"baton/node/pkg/escape"
@@ -263,8 +264,9 @@ func (f *workshopFlags) seatFileBase(seat workshop.Seat) string {
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
 		if s.Snapshot != nil {
-			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n",
-				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Lost())
+			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %s\n",
+				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch,
+				runreport.FormatLost(s.Snapshot.Ledger.Lost, s.Snapshot.LossUnknown()))
 		}
 		if s.Problem != "" {
 			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)

@@ -470,12 +470,17 @@ func (n *node) setLogStatus(s *adminapi.Status) {
 	s.Chain = adminapi.Chain{Position: uint64(len(journal)), Hash: fmt.Sprintf("%016x", hash.Sum64())}
 }
 
-// adminHandler serves the admin routes that the demo needs: status, leadership transfer and events.
+// adminHandler serves the admin routes that the demo needs: status, queues, leadership transfer and events.
 func (n *node) adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		json.NewEncoder(w).Encode(n.status())
 	})
+	if hasDefect("forget") { // the node reports that all queues are empty
+		mux.HandleFunc("GET /v1/queues", func(w http.ResponseWriter, _ *http.Request) {
+			json.NewEncoder(w).Encode([]adminapi.Queue{})
+		})
+	}
 	mux.HandleFunc("POST /v1/transfer", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
 		leads := n.server != nil

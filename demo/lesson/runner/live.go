@@ -25,12 +25,11 @@ type liveCluster struct {
 	cluster *cluster.Cluster
 	watched bool // a person watches the lesson in the console
 
-	mu       sync.Mutex // mu guards the fields below
-	events   []adminapi.Event
-	last     uint64
-	queues   []adminapi.Queue
-	queuesAt time.Time // when queues was requested
-	triedAt  time.Time // end of the latest request for queue statistics, which may have failed
+	mu      sync.Mutex // mu guards the fields below
+	events  []adminapi.Event
+	last    uint64
+	queues  []adminapi.Queue
+	triedAt time.Time // end of the latest request for queue statistics, which may have failed
 }
 
 // NewSession returns a session of a lesson on a launched cluster, whose configuration [Prepare] has adjusted.
@@ -94,8 +93,8 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 	state.Healthy = verdict.OK
 	state.AllInSync = verdict.OK && len(verdict.ExpectedDown) == 0
 
-	state.Queues, state.QueuesAt = lc.queueStats(ctx)
-	lc.addLoadState(&state, nodes) // after the queues, so that the counts include every message that has left them
+	state.Queues = lc.queueStats(ctx)
+	lc.addLoadState(&state, nodes)
 	state.Replaceable, state.Replacement = lc.cluster.Replacement()
 	state.Problems = findProblems(state.At, state.Nodes, statuses)
 	state.Defects = lc.cluster.Defects()
@@ -142,24 +141,22 @@ func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeSta
 	return health.Find(c).Problems
 }
 
-// queueStats returns the queue statistics of the leader, and the time at which they were requested. It caches
+// queueStats returns the queue statistics of the leader. It caches
 // them for freshFor/2. If the request fails, it returns the previous result.
-func (lc *liveCluster) queueStats(ctx context.Context) ([]adminapi.Queue, time.Time) {
+func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	lc.mu.Lock()
 	defer lc.mu.Unlock()
 	if time.Since(lc.triedAt) < freshFor/2 {
-		return lc.queues, lc.queuesAt
+		return lc.queues
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshFor)
 	defer cancel()
-	requestedAt := time.Now()
 	queues, err := lc.cluster.Queues(ctx)
 	if err == nil {
 		lc.queues = queues
-		lc.queuesAt = requestedAt
 	}
 	lc.triedAt = time.Now()
-	return lc.queues, lc.queuesAt
+	return lc.queues
 }
 
 // sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.

@@ -35,7 +35,8 @@ var Explanation = dialog.Explanation{
 	Title: "failovers",
 	Text: "This view lists the outages and leader changes that the nodes have recorded, also before the console started. " +
 		"It shows the phases of the selected election if they are known. All times count from the start of the outage. " +
-		"Press A to replay the last failover in slow motion.",
+		"Press A to replay the last failover in slow motion. " +
+		"In a demo, a message also counts as lost if another client has received it from the demo's queues.",
 	Terms: []string{"outage", "suspected", "sealed", "elected", "promoted", "in doubt"},
 }
 

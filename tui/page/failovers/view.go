@@ -132,6 +132,9 @@ func (v view) renderBriefCounts() []string {
 	l := v.snap.Ledger
 	line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s",
 		component.Grouped(l.Confirmed), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
+	if l.Removed > 0 {
+		line = component.Fit(v.W-4, line+"  removed "+component.Grouped(l.Removed), line)
+	}
 	line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
 	box := component.Box{Title: v.theme.Paint(style.Strong, "message counts"), Pad: true}
 	return box.Render(v.theme, []string{line}, v.W, 3)
@@ -346,7 +349,8 @@ func (v view) lostText() string {
 	if v.snap.LossUnknown() {
 		return v.theme.Paint(style.Dim, "–")
 	}
-	if lost := v.snap.Lost(); lost > 0 {
+	lost := v.snap.Ledger.Lost
+	if lost > 0 {
 		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+component.Grouped(lost))
 	}
 	return v.theme.Paint(style.Good, v.theme.Glyphs.OK+" 0")
@@ -357,9 +361,13 @@ func (v view) renderMessageCounts(w, h int) []string {
 	box := component.Box{Title: v.theme.Paint(style.Strong, "message counts"), Pad: true}
 	ledger := v.snap.Ledger
 	inner := box.Inner(w)
+	received := component.Spread("received", component.Grouped(ledger.Received), inner)
+	if ledger.Removed > 0 { // the pane has no spare row
+		received = component.Spread("received + removed", component.Grouped(ledger.Received)+" + "+component.Grouped(ledger.Removed), inner)
+	}
 	lines := []string{
 		component.Spread("confirmed", component.Grouped(ledger.Confirmed), inner),
-		component.Spread("received", component.Grouped(ledger.Received), inner),
+		received,
 		component.Spread("in doubt", component.Grouped(ledger.InDoubt), inner),
 		component.Spread("duplicates", component.Grouped(ledger.Duplicates), inner),
 		component.Spread("out of order", component.Grouped(ledger.OutOfOrder), inner),

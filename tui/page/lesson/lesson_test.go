@@ -204,7 +204,7 @@ func TestLossStandsOutWithoutColour(t *testing.T) {
 	d.Context.Live.Ledger.Lost = 1
 	require.Contains(t, d.View(), "!!!  1 CONFIRMED MESSAGE LOST  !!!", "in any lesson, and at any step")
 
-	d.Context.Live.Ledger.Lost = 0
+	d.Context.Live.Ledger.Lost = 485
 	l := d.Context.Live.Lesson
 	l.Step = len(l.Steps) - 1
 	step := &l.Steps[l.Step]
@@ -212,6 +212,7 @@ func TestLossStandsOutWithoutColour(t *testing.T) {
 	step.Results = runreport.SyncResults{{Sync: "local_disk", Confirmed: 900, Lost: 485}}
 	require.Contains(t, d.View(), "!!!  485 CONFIRMED MESSAGES LOST  !!!")
 
+	d.Context.Live.Ledger.Lost = 0
 	step.Results = append(step.Results, runreport.SyncResult{Sync: "quorum_disk", Confirmed: 700})
 	for _, l.Step = range []int{len(l.Steps) - 1, len(l.Steps)} {
 		require.Regexp(t, `local_disk +quorum_disk .*\n.* 900 +700 .*\n.* !!! 485 LOST !!! +none `, d.View())

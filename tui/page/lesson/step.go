@@ -152,9 +152,9 @@ func (v view) stepLines(w, h int) []string {
 	return p.fit(h - 2)
 }
 
-// addLossBanner appends a banner if the console or the current step has counted lost messages.
+// addLossBanner appends a banner if messages were lost.
 func (p *textBuilder) addLossBanner() {
-	lost := p.Snap.Lost()
+	lost := p.Snap.Ledger.Lost
 	if lost > 0 {
 		p.addLines(rankRequired, p.t.Paint(style.BadBadge, runreport.LossBanner(lost, p.w)))
 	}

@@ -1,0 +1,159 @@
+package ledger_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/demo/ledger"
+)
+
+// checkedQueue is a ledger with one ordered producer for the queue orders.
+type checkedQueue struct {
+	ledger.Ledger
+	now time.Time
+}
+
+func newCheckedQueue() *checkedQueue {
+	q := &checkedQueue{now: time.Unix(1700000000, 0)}
+	q.AddProducer("orders", true)
+	return q
+}
+
+// send records n confirmed messages, and returns their keys.
+func (q *checkedQueue) send(n int) (keys []ledger.Key) {
+	for range n {
+		k := q.Sent(0)
+		q.Confirmed(k)
+		keys = append(keys, k)
+	}
+	return keys
+}
+
+func (q *checkedQueue) receive(keys []ledger.Key) {
+	for _, k := range keys {
+		q.Received(k, ledger.Delivery{})
+		q.Acked(k)
+	}
+}
+
+// resolveEmpty reports that the queue is empty.
+func (q *checkedQueue) resolveEmpty() {
+	q.Mark(q.now)
+	q.Resolve(nil)
+}
+
+func TestLostAndRemovedMessages(t *testing.T) {
+	type counts struct {
+		lost, removed, waiting uint64
+		unknown                bool
+	}
+	for _, c := range []struct {
+		name string
+		run  func(q *checkedQueue)
+		want counts
+	}{
+		{"an empty queue has lost the missing messages", func(q *checkedQueue) {
+			q.receive(q.send(20_000)[15_000:])
+			q.resolveEmpty()
+		}, counts{lost: 15_000}},
+		{"a paused queue keeps its messages", func(q *checkedQueue) {
+			q.send(10)
+			q.Mark(q.now)
+			q.Resolve(map[string]time.Time{"orders": q.now.Add(-time.Second)})
+		}, counts{waiting: 10}},
+		{"a queue with only newer messages has lost the marked ones", func(q *checkedQueue) {
+			q.send(10)
+			q.Mark(q.now)
+			q.send(3)
+			q.Resolve(map[string]time.Time{"orders": q.now.Add(time.Second)})
+		}, counts{lost: 10, waiting: 3}},
+		{"a late delivery corrects a loss", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.resolveEmpty()
+			q.receive(keys)
+		}, counts{}},
+		{"a purge counts before the queue is empty", func(q *checkedQueue) {
+			q.send(10)
+			q.Removed("orders", 7)
+		}, counts{removed: 7, waiting: 3}},
+		{"a purge of another queue excuses nothing", func(q *checkedQueue) {
+			q.send(10)
+			q.Removed("tasks", 10)
+			q.resolveEmpty()
+		}, counts{lost: 10}},
+		{"a loss precedes a purge", func(q *checkedQueue) {
+			q.send(10)
+			q.SuspectLoss()
+			q.Removed("orders", 7)
+			q.resolveEmpty()
+		}, counts{lost: 3, removed: 7}},
+		{"a purge excuses no later message", func(q *checkedQueue) {
+			q.send(10)
+			q.Removed("orders", 100)
+			q.send(5)
+			q.resolveEmpty()
+		}, counts{lost: 5, removed: 10}},
+		{"a purge excuses no counted loss", func(q *checkedQueue) {
+			q.send(5)
+			q.resolveEmpty()
+			q.Removed("orders", 100)
+			q.resolveEmpty()
+		}, counts{lost: 5}},
+		{"a purged message is confirmed late", func(q *checkedQueue) {
+			k := q.Sent(0)
+			q.Removed("orders", 1)
+			q.resolveEmpty()
+			q.Confirmed(k)
+			q.resolveEmpty()
+		}, counts{removed: 1}},
+		{"moved messages return after later ones", func(q *checkedQueue) {
+			moved := q.send(10)
+			q.Moved("orders", "parked", 10)
+			q.receive(q.send(5))
+			q.resolveEmpty()
+			q.Moved("parked", "orders", 10)
+			q.receive(moved)
+		}, counts{}},
+		{"moved messages return before the move is reported", func(q *checkedQueue) {
+			moved := q.send(10)
+			q.receive(q.send(5))
+			q.receive(moved)
+			q.Moved("orders", "parked", 10)
+			q.Moved("parked", "orders", 10)
+			q.resolveEmpty()
+		}, counts{}},
+		{"a move away and back excuses no loss", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.Moved("orders", "parked", 7)
+			q.Moved("parked", "orders", 7)
+			q.receive(keys[3:])
+			q.resolveEmpty()
+		}, counts{lost: 3}},
+		{"a loss is unknown after a suspect failover", func(q *checkedQueue) {
+			q.send(10)
+			q.SuspectLoss()
+		}, counts{waiting: 10, unknown: true}},
+		{"all messages arrive after a suspect failover", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.SuspectLoss()
+			q.receive(keys)
+		}, counts{}},
+		{"a failover undoes a purge", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.Removed("orders", 8)
+			q.SuspectLoss()
+			q.receive(keys[:6])
+			q.resolveEmpty()
+		}, counts{removed: 4, unknown: true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			q := newCheckedQueue()
+			c.run(q)
+			s := q.Summary()
+			require.Equal(t, c.want, counts{s.Lost, s.Removed, s.Waiting(), s.LossUnknown})
+			require.Zero(t, s.OutOfOrder)
+		})
+	}
+}
