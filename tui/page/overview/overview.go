@@ -47,7 +47,10 @@ var explanations = [paneCount]dialog.Explanation{
 			"A green bar is a leader that serves clients. A yellow bar is a leader that confirms nothing, " +
 			"and a red bar is a stale leader. The area above a lane shows how many bytes the node is behind the leader. " +
 			"A vertical line marks the start of an outage, and its label gives the cause and the duration. " +
-			"A column shows the worst state of its interval.",
+			"A column shows the worst state of its interval. " +
+			"In a demo, LOST counts the confirmed messages that left the queues without reaching the demo's consumers. " +
+			"The console cannot distinguish such a loss from a delivery to another client. " +
+			"Purged and moved messages count as removed.",
 		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"},
 	},
 	paneZooKeeper: {
