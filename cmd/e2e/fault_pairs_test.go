@@ -150,6 +150,7 @@ func (r *pairTrial) run(first, second faultStep) {
 		r.checkService(forecast, leader, injected)
 	}
 	r.followAdvice()
+	assert.NotContains(r.t, r.console.output(), " LOST ", "the console has reported a loss")
 }
 
 // resolve returns the name of the process that the target of a faultStep stands for.

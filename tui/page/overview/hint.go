@@ -118,10 +118,12 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	}
 	undo := f.Hints.Undo
 	undoHelps := undo != "" && strings.Contains(strings.ToLower(forecast.Recovery), undo)
+	// The forecast treats a node that has just been started or resumed as down, until it responds.
+	awaitsEffect := firstNodeIn(s, data.StateStarting, data.StateUnknown) != nil || (len(s.Faults) == 0 && hasRecentAction(s))
 	switch {
 	case forecast.DisksLost:
 		return "no action brings the lost disks back; press " + key("q") + " and start a new demo"
-	case forecast.Recovery != "" && !undoHelps && (len(s.Faults) > 0 || !hasRecentAction(s)):
+	case forecast.Recovery != "" && !undoHelps && !awaitsEffect:
 		return "press " + key(f.Hints.ActionMenu) + " to " + forecast.Recovery
 	case len(forecast.Candidates) > 0 && s.ActiveFailover() != nil, s.Health == data.HealthFailover && forecast.Recovery == "":
 		return "watch the election"
