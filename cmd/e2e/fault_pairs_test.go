@@ -150,7 +150,7 @@ func (r *pairTrial) run(first, second faultStep) {
 		r.checkService(forecast, leader, injected)
 	}
 	r.followAdvice()
-	assert.NotContains(r.t, r.console.output(), " LOST ", "the console has reported a loss")
+	assert.Empty(r.t, reportsLoss.FindString(r.console.output()), "the console has reported a loss")
 }
 
 // resolve returns the name of the process that the target of a faultStep stands for.
@@ -264,9 +264,12 @@ var (
 	adviceLine     = regexp.MustCompile(`(?m)Next: (.*?) *(?:Injected: .*)?$`)
 	adviceToUndo   = regexp.MustCompile(`^press +U +to `)
 	adviceToWatch  = regexp.MustCompile(`restart (n\d) and watch it catch up`)
-	adviceToAct    = regexp.MustCompile(`^press +x +to (.*?)(?:,? or .*)?$`)
+	adviceToAct    = regexp.MustCompile(`^press +x +to ((?:start|resume|heal) .*?)(?:,? or .*)?$`)
 	adviceToReplay = regexp.MustCompile(`^press +A +to replay`)
 )
+
+// reportsLoss matches the console's count of lost messages, unless it is 0.
+var reportsLoss = regexp.MustCompile(`[1-9]\d* LOST`)
 
 // followAdvice does what the console suggests, until the cluster is healthy and confirms sends.
 func (r *pairTrial) followAdvice() {
