@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	rules "baton/repl/election"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 
@@ -76,4 +77,14 @@ func TestSessionTimeoutIsThatOfTheNodes(t *testing.T) {
 	assert.Contains(t, viewWith(12000, 0, 12000), "session timeout 12.0 s")
 	assert.Contains(t, viewWith(12000, 6000, 8000), "session timeout 6.0 to 12.0 s")
 	assert.NotContains(t, viewWith(0, 0, 0), "session timeout", "no node has reported its timeout")
+}
+
+func TestEpochIsUnknownIfZooKeeperWasNeverReached(t *testing.T) {
+	d := pagetest.New(t, Screen, "zk-down", 140, 40)
+	s := d.Context.Snap
+	s.Tree = data.Tree{Error: s.Tree.Error}
+	s.Events = nil
+	s.Derive()
+	require.Contains(t, d.View(), "epoch unknown")
+	require.NotContains(t, d.View(), "epoch 0")
 }

@@ -173,9 +173,12 @@ func (v view) membersTitle() string {
 		phase = cmp.Or(tree.Phase, "phase unknown")
 	}
 	title := v.paintTitle(cmp.Or(tree.Path, "–"))
-	if tree.Foreign {
+	switch {
+	case tree.Foreign:
 		title += v.theme.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
-	} else {
+	case v.neverReadTree():
+		title += v.theme.Paint(style.Dim, "  epoch unknown")
+	default:
 		title += v.theme.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tree.Epoch, phase))
 	}
 	if tree.Leader != "" {
@@ -438,6 +441,9 @@ func (v view) renderDecision(members []row, w, h int) []string {
 	epoch := v.snap.Tree.Epoch
 	ballots, rule := data.Ballots(v.snap.Events, epoch)
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
+	if v.neverReadTree() {
+		title = v.paintTitle("election")
+	}
 	box := component.Box{Title: title, Footer: v.theme.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		box.Pad = true
@@ -552,6 +558,9 @@ func znodeLines(m *data.Member) []string {
 	return strings.Split(string(encoded), "\n")
 }
 
+// neverReadTree reports whether every attempt of the console to read the election state has failed.
+func (v view) neverReadTree() bool { return v.snap.Tree.Error != "" && v.snap.Tree.Epoch == 0 }
+
 // renderEpochs draws the pane with the history of epochs.
 func (v view) renderEpochs(w, h int) []string {
 	box := component.Box{
@@ -560,7 +569,11 @@ func (v view) renderEpochs(w, h int) []string {
 	}
 	table := v.epochTable()
 	if len(table.Rows) == 0 {
-		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, "  no elections yet")}, w, h)
+		text := "  no elections yet"
+		if v.neverReadTree() {
+			text = "  unknown"
+		}
+		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, text)}, w, h)
 	}
 	return box.Render(v.theme, table.Render(v.theme, w-2, h-2), w, h)
 }
