@@ -174,7 +174,7 @@ func TestWarning(t *testing.T) {
 		{"healthy", "start", "n1", nil},
 		{"healthy", "kill", "zookeeper", []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}},
 		{"failed-over", "kill", "n2", []string{
-			"No leader can be elected: n1 is down. Producers block, then get an error after the quorum timeout.",
+			"No leader can be elected: n1 is down. Producers block or get errors until the cluster recovers.",
 			"The quorum will be lost: 1 of 3 nodes remain, 2 required.",
 			"To recover, start n1 or start n2.",
 		}},

@@ -54,7 +54,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	f.setOutcome(s, sit, action, target)
 	if len(f.Candidates) == 0 {
 		f.Unavailable = true
-		f.StallText = "producers block, then get an error after the quorum timeout"
+		f.StallText = "producers block or get errors until the cluster recovers"
 		if f.Remaining < f.QuorumSize { // otherwise ZooKeeper is missing, and Outcome says so
 			f.QuorumText = f.describeQuorum("")
 		}
@@ -111,12 +111,15 @@ func (s *Snapshot) successors(target string) (ids []string) {
 	return ids
 }
 
-// slowFollowers returns the running followers, except the given one, that lag by a tenth of a second or more.
+// slowLagSeconds is the lag from which producers notice that they wait for a follower.
+const slowLagSeconds = 0.1
+
+// slowFollowers returns the running followers, except the given one, that lag by slowLagSeconds or more.
 func (s *Snapshot) slowFollowers(except string) []string {
 	var ids []string
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.ID != except && n.State.Follows() && s.DiskFaultOf(n) == "" && n.LagSeconds >= 0.1 {
+		if n.ID != except && n.State.Follows() && s.DiskFaultOf(n) == "" && n.LagSeconds >= slowLagSeconds {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -515,7 +518,7 @@ func (s *Snapshot) zooKeeperSteps(action, target string) (steps []recoveryStep) 
 	spare := len(servers) - quorum.Size(len(servers))
 	switch {
 	case len(steps) == 0 || len(steps) <= spare: // the console does not know why ZooKeeper is unreachable
-		return []recoveryStep{{ActionStart, "ZooKeeper"}}
+		return []recoveryStep{{"restore", "ZooKeeper"}}
 	case len(servers) == 1:
 		return []recoveryStep{{steps[0].verb, "ZooKeeper"}}
 	}

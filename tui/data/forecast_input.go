@@ -134,7 +134,7 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 
 	if s.DiskFaultOf(n) != "" { // the simulation has no disk faults, and a node that cannot write confirms nothing
 		f.Down = true
-		f.UnhealthyReason = "" // the repair also ends this
+		f.UnhealthyReason = "" // the reason is the disk fault, so a repair ends it
 	}
 
 	// Ignore position differences caused by polling at different times.
@@ -156,6 +156,11 @@ var injectedDiskFaults = map[string]adminapi.DiskFault{
 // DiskFaultOf returns the fault that keeps a node from writing to its log, or "". It knows the faults of a demo
 // before the node reports them.
 func (s *Snapshot) DiskFaultOf(n *Node) adminapi.DiskFault {
+	// A node reports a full disk for some seconds after its repair, and it can also free space itself.
+	keepsUp := n.State == StateInSync && n.LagSeconds < slowLagSeconds
+	if (keepsUp || n.State == StateLeader) && n.isResponding() && !s.Idle() {
+		return ""
+	}
 	for _, f := range s.Faults {
 		if f.Target == n.ID && injectedDiskFaults[f.Action] != "" {
 			return injectedDiskFaults[f.Action]
@@ -204,6 +209,7 @@ func (s *Snapshot) setForecastRole(f *forecast.Node, n *Node) {
 	case !n.isResponding() && n.State.Follows():
 		f.Following = record.Epoch(s.Epoch)
 		f.Sealed = f.Following
+	case n.StaleLeader: // it has been replaced, although a weak sync mode lets it confirm sends
 	case st.Role == adminapi.RoleLeader:
 		f.Leading = record.Epoch(st.Epoch)
 		f.LastEpoch = f.Leading
@@ -295,9 +301,10 @@ func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 	effect := effectOf(action)
 	node := s.NodeByID(target)
 	switch {
-	case node == nil: // the target is a ZooKeeper server
+	case node == nil:
 		total, remaining := s.countZooKeeperServers(target)
-		if effect.TakesDown() && remaining < quorum.Size(total) {
+		isServer := s.ProcessByName(target) != nil
+		if isServer && effect.TakesDown() && remaining < quorum.Size(total) {
 			sit.ZooKeeper = false
 		}
 	case action == ActionStart:

@@ -29,7 +29,11 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 		f.StallText = fmt.Sprintf("the outage typically lasts %s (%s)", textfmt.Duration(f.Stall), runs)
 		return
 	}
-	switch effectOf(action) {
+	effect := effectOf(action)
+	if injectedDiskFaults[action] != "" {
+		effect = fault.EffectUnresponsive
+	}
+	switch effect {
 	case fault.EffectUnresponsive:
 		f.StallText = "producers wait about one election timeout"
 	case fault.EffectTransfer, fault.EffectShutdown:

@@ -41,13 +41,13 @@ var situations = []struct {
 	{3, "cut n1, 8s, kill n2, 8s", "no leader can be elected: n1 is isolated, n2 is down; heal n1 or start n2"},
 	{3, "cut n1, 8s", "n2 is already the leader"},
 	{3, "cut n1, 8s, heal n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
-	{3, "zookeeper-down, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable; start ZooKeeper"},
+	{3, "zookeeper-down, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable; restore ZooKeeper"},
 	{3, "zookeeper-down, 8s, kill n2", "n1 remains leader"},
-	{3, "zookeeper-down, 8s, kill n1, 8s", "no leader can be elected: ZooKeeper is unreachable, n1 is down; start ZooKeeper"},
+	{3, "zookeeper-down, 8s, kill n1, 8s", "no leader can be elected: ZooKeeper is unreachable, n1 is down; restore ZooKeeper"},
 	{
 		3,
 		"zookeeper-down, kill n3, 8s, kill n1",
-		"no leader can be elected: ZooKeeper is unreachable, n3 is down; start ZooKeeper and n1, or start ZooKeeper and n3",
+		"no leader can be elected: ZooKeeper is unreachable, n3 is down; restore ZooKeeper and start n1, or restore ZooKeeper and start n3",
 	},
 	{3, "cut-zookeeper n2, 8s, kill n1", "no leader can be elected: n2 cannot reach ZooKeeper; start n1 or heal n2"},
 	{3, "cut-zookeeper n2, 8s, kill n3", "n1 remains leader"},
@@ -189,7 +189,7 @@ func parseRecovery(text string) (out [][]string) {
 			} else if what != "" {
 				what = verb + " " + what
 			}
-			if what == "start ZooKeeper" {
+			if what == "restore ZooKeeper" {
 				what = "zookeeper-up"
 			}
 			if what != "" {

@@ -74,6 +74,7 @@ func TestQuorumTextAgreesWithTheOutcome(t *testing.T) {
 
 func TestAttachedConsoleKnowsAFullDiskFromTheStatus(t *testing.T) {
 	s := tuitest.Attached()
+	s.NodeByID("n1").Status.FollowerByID("n2").State = adminapi.StateLagging
 	s.NodeByID("n2").Status.DiskFault = adminapi.DiskFull
 	f := derived(s).Forecast(data.ActionKill, "n3")
 	assert.Equal(t, "no node can confirm sends: n2 cannot write to its full disk", f.Outcome)
@@ -98,4 +99,25 @@ func TestRestartDoesNotRestoreAQuorumWithoutZooKeeper(t *testing.T) {
 	s.ProcessByName("n2").State = data.ProcessExited
 	assert.False(t, derived(s).RejoinsAfterStart("n2"))
 	assert.Equal(t, "start ZooKeeper and n2, or start ZooKeeper and n3", s.Forecast(data.ActionKill, "n3").Recovery)
+}
+
+func TestStaleLeaderIsNotTheNextLeader(t *testing.T) {
+	s := tuitest.Healthy()
+	stale := &s.NodeByID("n3").Status
+	stale.Role = adminapi.RoleLeader
+	stale.Epoch--
+	for i := range s.Nodes {
+		s.Nodes[i].Status.Sync = "local_disk"
+	}
+	for i, link := range s.Links {
+		s.Links[i].Cut = link.From == "n3" || link.To == "n3"
+	}
+	assert.Empty(t, derived(s).Forecast(data.ActionKill, "n1").Candidates)
+}
+
+func TestFollowerThatKeepsUpHasNoDiskFault(t *testing.T) {
+	s := tuitest.Healthy()
+	s.NodeByID("n2").Status.DiskFault = adminapi.DiskFull
+	require.False(t, derived(s).Idle())
+	assert.False(t, s.Forecast(data.ActionKill, "n3").Unavailable)
 }

@@ -219,6 +219,10 @@ func (v Verb) nodeWarning(s *Snapshot, n *Node, target string) []string {
 	case forecast.Recovery != "" && v.Name != ActionRestart: // a restarted node returns by itself
 		out = append(out, "To recover, "+forecast.Recovery+".")
 	}
+	hasFullDisk := slices.ContainsFunc(s.Nodes, func(n Node) bool { return s.DiskFaultOf(&n) == adminapi.DiskFull })
+	if forecast.Unavailable && (hasFullDisk || injectedDiskFaults[v.Name] == adminapi.DiskFull) {
+		out = append(out, "Sends may continue if a full node can reuse or delete its old log files.")
+	}
 	if attached && n.Status.Clients.Connections > 0 {
 		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")
 	}

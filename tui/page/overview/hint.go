@@ -118,11 +118,11 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	}
 	undo := f.Hints.Undo
 	undoHelps := undo != "" && strings.Contains(strings.ToLower(forecast.Recovery), undo)
-	// The forecast treats a node that has just been started or resumed as down, until it responds.
-	awaitsEffect := firstNodeIn(s, data.StateStarting, data.StateUnknown) != nil || (len(s.Faults) == 0 && hasRecentAction(s))
+	// The forecast treats a process that has just been started or resumed as down, until it responds.
+	awaitsEffect := firstNodeIn(s, data.StateStarting, data.StateUnknown) != nil || hasRecentRepair(s)
 	switch {
 	case forecast.DisksLost:
-		return "no action brings the lost disks back; press " + key("q") + " and start a new demo"
+		return "no action restores the lost disks; press " + key("q") + " and start a new demo"
 	case forecast.Recovery != "" && !undoHelps && !awaitsEffect:
 		return "press " + key(f.Hints.ActionMenu) + " to " + forecast.Recovery
 	case len(forecast.Candidates) > 0 && s.ActiveFailover() != nil, s.Health == data.HealthFailover && forecast.Recovery == "":
@@ -231,5 +231,13 @@ const actionDelay = 4 * time.Second
 func hasRecentAction(s *data.Snapshot) bool {
 	return slices.ContainsFunc(s.Events, func(e adminapi.Event) bool {
 		return e.Kind == data.KindConsole && s.At.Sub(e.At) < actionDelay
+	})
+}
+
+// hasRecentRepair reports whether a recent action has undone a fault.
+func hasRecentRepair(s *data.Snapshot) bool {
+	return slices.ContainsFunc(s.Events, func(e adminapi.Event) bool {
+		verb, _, ok := data.ParseActionEvent(e)
+		return ok && s.At.Sub(e.At) < actionDelay && verb.Repairs()
 	})
 }
