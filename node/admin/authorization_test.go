@@ -229,7 +229,8 @@ func TestAudit(t *testing.T) {
 		{
 			"POST /v1/queues/orders/purge",
 			"operate",
-			`msg=audit action=purge user=operate remote=127.0.0.1:\d+ details=orders messages=\d+ outcome=done`,
+			`msg="queue operation started" action=purge user=operate remote=127.0.0.1:\d+ queue=orders` + "\n" +
+				`.* msg=audit action=purge user=operate remote=127.0.0.1:\d+ details=orders messages=\d+ outcome=done`,
 		},
 		{
 			"POST /v1/queues/orders/purge",
@@ -243,6 +244,7 @@ func TestAudit(t *testing.T) {
 			`msg=audit action=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`,
 		},
 		{"GET /v1/status", "view", ""},
+		{"POST /v1/queues/orders/purge?dry_run=true", "operate", ""},
 	} {
 		before := len(p.log.lines())
 		p.requestStatus(t, c.ask, as(c.as))
@@ -250,10 +252,11 @@ func TestAudit(t *testing.T) {
 			require.Len(t, p.log.lines(), before, c.ask)
 			continue
 		}
+		wantLines := 1 + strings.Count(c.want, "\n")
 		require.Eventually(t, func() bool {
-			return len(p.log.lines()) == before+1
-		}, time.Minute, time.Millisecond, "one line for %s", c.ask)
-		require.Regexp(t, c.want, p.log.lines()[before-1])
+			return len(p.log.lines()) == before+wantLines
+		}, time.Minute, time.Millisecond, "%d lines for %s", wantLines, c.ask)
+		require.Regexp(t, c.want, strings.Join(p.log.lines()[before-1:], "\n"))
 	}
 	require.NotContains(t, strings.Join(p.log.lines(), ""), p.passcode)
 	users := []string{}

@@ -63,11 +63,24 @@ type Operator interface {
 
 // operatorFor returns the operator for a request that accepts the parameter dry_run.
 func (s *Server) operatorFor(w http.ResponseWriter, r *http.Request) Operator {
-	if r.URL.Query().Get("dry_run") != "true" {
+	if !isDryRun(r) {
 		return s.cfg.Operator
 	}
 	skipAudit(w)
 	return s.cfg.Operator.Preview()
+}
+
+func isDryRun(r *http.Request) bool { return r.URL.Query().Get("dry_run") == "true" }
+
+// logRemovalStart logs the start of a purge, move or deletion of a queue, unless the request is a dry run. The
+// request's audit entry follows when the operation ends, with the same action and remote address. more holds
+// additional key-value pairs.
+func (s *Server) logRemovalStart(r *http.Request, action, queue string, more ...any) {
+	if isDryRun(r) {
+		return
+	}
+	args := []any{"action", action, "user", callerOf(r).name, "remote", r.RemoteAddr, "queue", queue}
+	s.cfg.Logger.Info(adminapi.LogRemovalStarted, append(args, more...)...)
 }
 
 // StatusError is an error with an HTTP status and an API error code.
@@ -259,6 +272,7 @@ func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request, queue strin
 			return
 		}
 	}
+	s.logRemovalStart(r, "purge", queue)
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 		return s.operatorFor(w, r).Purge(r.Context(), queue, selection.Refs, report)
 	})
@@ -283,6 +297,7 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request, queue string
 		}
 		m.To = to
 	}
+	s.logRemovalStart(r, "move", queue, "to", m.To)
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 		return s.operatorFor(w, r).Move(r.Context(), queue, m, report)
 	})
@@ -326,6 +341,7 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 }
 
 func (s *Server) handleDeleteQueue(w http.ResponseWriter, r *http.Request, queue string) {
+	s.logRemovalStart(r, "delete queue", queue)
 	writeResult(w, struct{}{}, s.operatorFor(w, r).DeleteQueue(r.Context(), queue))
 }
 
