@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/demo/ledger"
@@ -16,31 +15,57 @@ import (
 )
 
 // lossCheckEvery is the interval at which a lossChecker lists the queues. It is also the time within which a node must
-// log a removal that a list shows.
+// log the start of a removal that a list shows.
 const lossCheckEvery = 500 * time.Millisecond
 
 // lossChecker reports removals, failovers and the contents of the queues to the ledger of a load. The ledger needs
 // them to distinguish lost messages from removed and waiting ones.
 type lossChecker struct {
-	cluster *Cluster
-	ledger  *ledger.Ledger
-	started time.Time          // start of the load; earlier removals concern another load
-	logRead map[*member]uint64 // number of the last examined log line
+	cluster  *Cluster
+	ledger   *ledger.Ledger
+	started  time.Time               // start of the load; earlier removals concern another load
+	logRead  map[*member]uint64      // number of the last examined log line
+	removals map[removalKey]*removal // operations whose audit record has not arrived
 
 	epoch    uint64 // epoch of the latest leader; 0 before the first one
 	weakSync bool   // a leader has used a sync mode that can lose confirmed messages
 }
 
+// removalKey matches the start of a removal with its audit record. A connection has one request at a time.
+type removalKey struct {
+	member *member
+	remote string // caller's address as host:port
+	action string
+}
+
+// removal is a purge, move or deletion of a queue that a node has started.
+type removal struct {
+	queue     string
+	target    string    // target of a move; empty if there is none
+	started   time.Time // time at which the log line arrived
+	abandoned bool      // the ledger has already recorded the result as unknown
+}
+
 // runLossCheck keeps the counts of lost and removed messages current until the load is replaced or the cluster
 // is closed.
 func (c *Cluster) runLossCheck(l *load.Load, started time.Time) {
-	k := &lossChecker{cluster: c, ledger: l.Ledger(), started: started, logRead: map[*member]uint64{}}
+	k := &lossChecker{
+		cluster:  c,
+		ledger:   l.Ledger(),
+		started:  started,
+		logRead:  map[*member]uint64{},
+		removals: map[removalKey]*removal{},
+	}
 	var oldest map[string]time.Time // result of the previous round; nil if it had none
 	for {
 		k.readRemovals()
 		leader, status, leaders := c.servingLeader()
+		if leader != nil {
+			k.abandonRemovalsOfOthers(leader)
+		}
 		sameLeader := leader != nil && status.Epoch == k.epoch
-		if sameLeader && oldest != nil {
+		logsCurrent := !c.hasBlockedOutput()
+		if sameLeader && logsCurrent && oldest != nil {
 			k.ledger.Resolve(oldest)
 		}
 		if k.weakSync && (!sameLeader || leaders > 1) {
@@ -52,12 +77,19 @@ func (c *Cluster) runLossCheck(l *load.Load, started time.Time) {
 			k.epoch = status.Epoch
 			k.weakSync = k.weakSync || isWeakSync(status.Sync)
 			k.ledger.Mark(time.Now().Round(0)) // the ages of messages depend on the wall clock
-			oldest = listOldest(c.ctx, leader.api)
+			if logsCurrent {                   // delayed lines need one interval to arrive
+				oldest = listOldest(c.ctx, leader.api)
+			}
 		}
 		if !sleep.For(c.ctx, lossCheckEvery) || c.Load() != l {
 			return
 		}
 	}
+}
+
+// hasBlockedOutput reports whether a fault delays the log lines of a node.
+func (c *Cluster) hasBlockedOutput() bool {
+	return slices.ContainsFunc(c.members(), func(m *member) bool { return m.proc.OutputBlocked() })
 }
 
 // isWeakSync reports whether a failover can lose confirmed messages under the named sync mode.
@@ -126,43 +158,105 @@ func listOldest(ctx context.Context, leader *adminapi.Client) map[string]time.Ti
 	return oldest
 }
 
-// readRemovals passes the new audit records of all nodes to the ledger. It reads them from the output of the
-// processes, which remains available after a node is killed or wiped.
+// readRemovals passes the starts and the results of new removals to the ledger. It reads them from the output of
+// the processes, which remains available after a node is killed or wiped.
 func (k *lossChecker) readRemovals() {
 	for _, m := range k.cluster.members() {
+		exit := m.proc.Status().Exit // read first, so that lines includes all output before this exit
 		lines, _ := m.proc.Logs(k.logRead[m])
 		for _, line := range lines {
 			k.logRead[m] = line.Seq
 			if line.At.After(k.started) {
-				recordRemoval(k.ledger, line.Text)
+				k.readLine(m, line)
+			}
+		}
+		for key, r := range k.removals {
+			if key.member == m && exit != nil && !exit.At.Before(r.started) {
+				k.abandon(r)
+				delete(k.removals, key)
 			}
 		}
 	}
 }
 
-// recordRemoval records the purge, deletion or move that a log line reports. It ignores all other lines. A failed
-// operation counts too, because it may have removed some messages.
-func recordRemoval(l *ledger.Ledger, line string) {
-	var record struct {
-		Msg      string
-		Action   string
-		Details  string
-		Messages uint64
-	}
-	err := json.Unmarshal([]byte(line), &record)
-	if err != nil || record.Msg != "audit" {
+// logRecord holds the attributes of an audit record, or of an [adminapi.LogRemovalStarted] line.
+type logRecord struct {
+	Msg    string
+	Action string
+	Remote string
+
+	Queue string // start only
+	To    string // start only
+
+	Details  string // audit record only
+	Messages uint64 // audit record only
+	Outcome  string // audit record only
+}
+
+// readLine records the start or the result of a removal that a log line of m reports. It ignores all other lines.
+func (k *lossChecker) readLine(m *member, line adminapi.LogLine) {
+	var record logRecord
+	err := json.Unmarshal([]byte(line.Text), &record)
+	if err != nil {
 		return
 	}
-	switch record.Action {
-	case "purge", "delete queue":
-		l.Removed(record.Details, record.Messages)
-	case "move":
-		from, to, _ := strings.Cut(record.Details, " to ")
-		l.Moved(from, strings.TrimPrefix(to, "/queue/"), record.Messages)
+	key := removalKey{member: m, remote: record.Remote, action: record.Action}
+	r := k.removals[key]
+	switch {
+	case record.Msg == adminapi.LogRemovalStarted:
+		if r != nil { // the audit record of the previous request was dropped
+			k.abandon(r)
+		}
+		k.removals[key] = &removal{queue: record.Queue, target: record.To, started: line.At}
+		k.ledger.StartRemoval(record.Queue)
+	case record.Msg == "audit" && r != nil:
+		delete(k.removals, key)
+		k.finish(r, record)
+	case record.Msg == "audit" && record.Action == "delete queue": // a deletion by a JMS client has no start line
+		k.ledger.Removed(record.Details, record.Messages)
 	}
 }
 
-// ResumeLoadQueues resumes the queues of the load that an operator has paused, and returns their names.
+// finish records the result of r from its audit record. A failed operation may have removed more messages than the
+// record states.
+func (k *lossChecker) finish(r *removal, audit logRecord) {
+	if r.abandoned || audit.Outcome != adminapi.OutcomeDone {
+		k.abandon(r)
+		return
+	}
+	if audit.Action == "move" {
+		k.ledger.Moved(r.queue, r.target, audit.Messages)
+	} else {
+		k.ledger.Removed(r.queue, audit.Messages)
+	}
+	k.ledger.EndRemoval(r.queue)
+}
+
+// abandon records that r has removed an unknown number of messages. Further calls for r have no effect.
+func (k *lossChecker) abandon(r *removal) {
+	if r.abandoned {
+		return
+	}
+	r.abandoned = true
+	k.ledger.RemovedUnknown(r.queue, r.target)
+	k.ledger.EndRemoval(r.queue)
+}
+
+// abandonRemovalsOfOthers abandons the removals of all nodes except the leader. A former leader may never log their
+// results, for example if it is paused.
+func (k *lossChecker) abandonRemovalsOfOthers(leader *member) {
+	for key, r := range k.removals {
+		if key.member != leader {
+			k.abandon(r)
+		}
+	}
+}
+
+// ResumeLoadQueues resumes the queues of the load that an operator has paused, and returns their names. The caller
+// must have started a load with [Cluster.StartLoad].
+//
+// It returns the errors of [Cluster.LeaderAPI] and of the requests to the leader. It stops at the first error, and
+// then also returns the queues that it has resumed so far. The caller may retry.
 func (c *Cluster) ResumeLoadQueues(ctx context.Context) (resumed []string, err error) {
 	leader, err := c.LeaderAPI()
 	if err != nil {

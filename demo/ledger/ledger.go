@@ -56,6 +56,7 @@ func ParseKey(s string) (Key, error) {
 
 // Delivery describes a message as a consumer received it.
 type Delivery struct {
+	Queue       string // name of the queue that delivered the message; empty means the queue of its producer
 	MessageID   string // message ID assigned by the broker
 	Connection  int    // connection number, unique within the run
 	Redelivered bool   // the broker set the redelivered flag
@@ -218,7 +219,7 @@ func (l *Ledger) AddProducer(queueName string, ordered bool) int {
 	}
 	q := l.queues[queueName]
 	if q == nil {
-		q = &queue{movedTo: map[string]uint64{}}
+		q = &queue{name: queueName}
 		l.queues[queueName] = q
 	}
 	p := &producer{queue: q, ordered: ordered, incomplete: map[uint64]*entry{}}
@@ -334,6 +335,10 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	e.idHash = idHash
 	e.conn = uint16(d.Connection)
 	l.sum.Received++
+	fromOtherQueue := d.Queue != "" && d.Queue != p.queue.name
+	if fromOtherQueue && !e.has(absent) {
+		p.queue.deliveredElsewhere++
+	}
 	l.recordFirstDelivery(p, e, k.Seq)
 }
 

@@ -31,9 +31,11 @@ func (q *checkedQueue) send(n int) (keys []ledger.Key) {
 	return keys
 }
 
-func (q *checkedQueue) receive(keys []ledger.Key) {
+func (q *checkedQueue) receive(keys []ledger.Key) { q.receiveFrom("orders", keys) }
+
+func (q *checkedQueue) receiveFrom(queueName string, keys []ledger.Key) {
 	for _, k := range keys {
-		q.Received(k, ledger.Delivery{})
+		q.Received(k, ledger.Delivery{Queue: queueName})
 		q.Acked(k)
 	}
 }
@@ -124,13 +126,86 @@ func TestLostAndRemovedMessages(t *testing.T) {
 			q.Moved("parked", "orders", 10)
 			q.resolveEmpty()
 		}, counts{}},
-		{"a move away and back excuses no loss", func(q *checkedQueue) {
+		{"a loss is unknown after a move away and back", func(q *checkedQueue) {
 			keys := q.send(10)
 			q.Moved("orders", "parked", 7)
 			q.Moved("parked", "orders", 7)
 			q.receive(keys[3:])
 			q.resolveEmpty()
-		}, counts{lost: 3}},
+		}, counts{removed: 3, unknown: true}},
+		{"a move away and back loses nothing", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.Moved("orders", "parked", 10)
+			q.Moved("parked", "orders", 10)
+			q.receive(keys)
+			q.resolveEmpty()
+		}, counts{}},
+		{"other messages return from the target of a move", func(q *checkedQueue) {
+			q.send(5)
+			q.Moved("orders", "parked", 5)
+			q.Moved("parked", "orders", 5)
+			q.resolveEmpty()
+		}, counts{removed: 5, unknown: true}},
+		{"a move into a purged queue keeps the count", func(q *checkedQueue) {
+			q.send(5)
+			q.Removed("orders", 5)
+			q.Moved("parked", "orders", 5)
+			q.resolveEmpty()
+		}, counts{removed: 5}},
+		{"moved messages that were delivered excuse no loss", func(q *checkedQueue) {
+			keys := q.send(32)
+			q.receiveFrom("payments", keys[:4]) // before the move is reported
+			q.Moved("orders", "payments", 12)
+			q.receiveFrom("payments", keys[4:12])
+			q.resolveEmpty()
+		}, counts{lost: 20}},
+		{"forwarded messages do not reduce a purge", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.receiveFrom("payments", keys[:4])
+			q.Removed("orders", 6)
+			q.resolveEmpty()
+		}, counts{removed: 6}},
+		{"a purge is reported after the queue is empty", func(q *checkedQueue) {
+			q.send(10)
+			q.StartRemoval("orders")
+			q.resolveEmpty()
+			q.Removed("orders", 7)
+			q.EndRemoval("orders")
+			q.resolveEmpty()
+		}, counts{lost: 3, removed: 7}},
+		{"one of two purges is still in progress", func(q *checkedQueue) {
+			q.send(10)
+			q.StartRemoval("orders")
+			q.StartRemoval("orders")
+			q.EndRemoval("orders")
+			q.resolveEmpty()
+		}, counts{waiting: 10}},
+		{"an in-doubt purge removes messages", func(q *checkedQueue) {
+			q.send(10)
+			q.RemovedUnknown("orders", "")
+			q.resolveEmpty()
+		}, counts{removed: 10, unknown: true}},
+		{"an in-doubt purge removes nothing", func(q *checkedQueue) {
+			keys := q.send(10)
+			q.RemovedUnknown("orders", "")
+			q.receive(keys)
+			q.resolveEmpty()
+		}, counts{}},
+		{"an in-doubt purge excuses no later message", func(q *checkedQueue) {
+			q.send(10)
+			q.RemovedUnknown("orders", "")
+			q.send(5)
+			q.resolveEmpty()
+		}, counts{lost: 5, removed: 10}},
+		{"a purge is counted after the messages of an in-doubt move arrive", func(q *checkedQueue) {
+			moved := q.send(10)
+			q.RemovedUnknown("orders", "parked")
+			q.resolveEmpty()
+			q.receive(moved)
+			q.send(5)
+			q.Removed("orders", 5)
+			q.resolveEmpty()
+		}, counts{removed: 5}},
 		{"a loss is unknown after a suspect failover", func(q *checkedQueue) {
 			q.send(10)
 			q.SuspectLoss()

@@ -35,7 +35,7 @@ func (l *Load) Drain(ctx context.Context) error {
 		return fmt.Errorf("%d confirmed messages left the queues without reaching the demo's consumers", s.Lost)
 	}
 	if s.LossUnknown {
-		return errors.New("cannot distinguish the removed messages from messages that a failover may have lost")
+		return errors.New("cannot determine whether messages were lost: the number of messages that an operator removed is unknown")
 	}
 	return nil
 }

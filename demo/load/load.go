@@ -156,17 +156,18 @@ func (l *Load) startConsumer(number int, queue string) error {
 	l.mu.Lock()
 	l.consumers = append(l.consumers, c)
 	l.mu.Unlock()
-	l.wg.Go(func() { l.runSubscribe(c, number, "/queue/"+queue) })
+	l.wg.Go(func() { l.runSubscribe(c, number, queue) })
 	return nil
 }
 
 // runSubscribe retries until the broker confirms the subscription. After that, the client renews
 // the subscription on each reconnect.
-func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
+func (l *Load) runSubscribe(c *client.Client, number int, queue string) {
+	dest := "/queue/" + queue
 	for l.ctx.Err() == nil {
 		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) {
 			l.waitForPause(l.sendCtx, dest)
-			l.handleMessage(number, m)
+			l.handleMessage(number, queue, m)
 		})
 		if err == nil || l.ctx.Err() != nil {
 			return
@@ -178,7 +179,7 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 
 // handleMessage waits for any pause or consumer delay, records a delivery and acknowledges it. It rejects a
 // poison message instead.
-func (l *Load) handleMessage(consumer int, m *client.Message) {
+func (l *Load) handleMessage(consumer int, queue string, m *client.Message) {
 	if !l.waitWhilePaused() {
 		return
 	}
@@ -195,17 +196,18 @@ func (l *Load) handleMessage(consumer int, m *client.Message) {
 		return
 	}
 
-	l.recordAndAck(consumer, m)
+	l.recordAndAck(consumer, queue, m)
 }
 
 // recordAndAck records a delivery in the ledger, and acknowledges it. It records the ACK when the broker
 // confirms it.
-func (l *Load) recordAndAck(consumer int, m *client.Message) {
+func (l *Load) recordAndAck(consumer int, queue string, m *client.Message) {
 	key, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
 		key = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
 	}
 	l.ledger.Received(key, ledger.Delivery{
+		Queue:       queue,
 		MessageID:   m.ID,
 		Connection:  m.Connection*l.cfg.Consumers + consumer, // unique across all consumers
 		Redelivered: m.Redelivered,
