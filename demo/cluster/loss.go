@@ -18,6 +18,9 @@ import (
 // log the start of a removal that a list shows.
 const lossCheckEvery = 500 * time.Millisecond
 
+// removalStarted is the message that a node logs when a purge, move or deletion of a queue starts.
+const removalStarted = "queue operation started"
+
 // lossChecker reports removals, failovers and the contents of the queues to the ledger of a load. The ledger needs
 // them to distinguish lost messages from removed and waiting ones.
 type lossChecker struct {
@@ -179,7 +182,7 @@ func (k *lossChecker) readRemovals() {
 	}
 }
 
-// logRecord holds the attributes of an audit record, or of an [adminapi.LogRemovalStarted] line.
+// logRecord holds the attributes of an audit record, or of a removalStarted line.
 type logRecord struct {
 	Msg    string
 	Action string
@@ -203,7 +206,7 @@ func (k *lossChecker) readLine(m *member, line adminapi.LogLine) {
 	key := removalKey{member: m, remote: record.Remote, action: record.Action}
 	r := k.removals[key]
 	switch {
-	case record.Msg == adminapi.LogRemovalStarted:
+	case record.Msg == removalStarted:
 		if r != nil { // the audit record of the previous request was dropped
 			k.abandon(r)
 		}

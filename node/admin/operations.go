@@ -80,7 +80,7 @@ func (s *Server) logRemovalStart(r *http.Request, action, queue string, more ...
 		return
 	}
 	args := []any{"action", action, "user", callerOf(r).name, "remote", r.RemoteAddr, "queue", queue}
-	s.cfg.Logger.Info(adminapi.LogRemovalStarted, append(args, more...)...)
+	s.cfg.Logger.Info("queue operation started", append(args, more...)...)
 }
 
 // StatusError is an error with an HTTP status and an API error code.

@@ -22,11 +22,6 @@ type AuditEntry struct {
 // OutcomeDone is the outcome of a successful change.
 const OutcomeDone = "done"
 
-// LogRemovalStarted is the message of the line that a node logs when a purge, move or deletion of a queue starts.
-// The line has the attributes action, user, remote and queue. A move also has the attribute to, which is empty if
-// the messages return to their original queues. The line is not an audit log entry.
-const LogRemovalStarted = "queue operation started"
-
 // AnonymousUser is the user name of an anonymous caller.
 const AnonymousUser = "anonymous"
 
