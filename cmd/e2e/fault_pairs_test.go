@@ -269,7 +269,7 @@ var (
 )
 
 // reportsLoss matches the console's count of lost messages, unless it is 0.
-var reportsLoss = regexp.MustCompile(`[1-9]\d* LOST`)
+var reportsLoss = regexp.MustCompile(`[1-9]\d*\+? LOST`)
 
 // followAdvice does what the console suggests, until the cluster is healthy and confirms sends.
 func (r *pairTrial) followAdvice() {

@@ -84,7 +84,7 @@ type Summary struct {
 	Removed uint64 `json:"removed"`
 	// Unresolved counts the outstanding messages that may still be in their queues. It can include removed messages.
 	Unresolved uint64 `json:"unresolved"`
-	// LossUnknown means that messages may be lost, although Lost is 0.
+	// LossUnknown means that more messages may be lost than Lost counts.
 	LossUnknown bool `json:"loss_unknown"`
 }
 
@@ -382,7 +382,6 @@ func (l *Ledger) Summary() Summary {
 	for _, q := range l.queues {
 		q.addTo(&s)
 	}
-	s.LossUnknown = s.LossUnknown && s.Lost == 0
 	return s
 }
 

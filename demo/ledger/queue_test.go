@@ -196,7 +196,7 @@ func TestLostAndRemovedMessages(t *testing.T) {
 			q.RemovedUnknown("orders", "")
 			q.send(5)
 			q.resolveEmpty()
-		}, counts{lost: 5, removed: 10}},
+		}, counts{lost: 5, removed: 10, unknown: true}},
 		{"a purge is counted after the messages of an in-doubt move arrive", func(q *checkedQueue) {
 			moved := q.send(10)
 			q.RemovedUnknown("orders", "parked")
@@ -231,4 +231,17 @@ func TestLostAndRemovedMessages(t *testing.T) {
 			require.Zero(t, s.OutOfOrder)
 		})
 	}
+}
+
+func TestLossInOneQueueLeavesTheTotalUnknown(t *testing.T) {
+	var l ledger.Ledger
+	for _, name := range []string{"orders", "payments"} {
+		l.Confirmed(l.Sent(l.AddProducer(name, false)))
+	}
+	l.SuspectLoss()
+	now := time.Unix(100, 0)
+	l.Mark(now)
+	l.Resolve(map[string]time.Time{"payments": now.Add(-time.Second)})
+	require.Equal(t, uint64(1), l.Summary().Lost)
+	require.True(t, l.Summary().LossUnknown, "payments may have lost its message too")
 }

@@ -80,7 +80,7 @@ func (r *syncRun) countStep(step Step, explanation string) Step {
 	}}
 	step.Forbidden = pick(r, nil, []Check{messagesMissing()})
 	step.Explain = func(s *Observation) string {
-		if s.Now.Messages.LossUnknown {
+		if s.Now.Messages.LossUnknown && s.Now.Messages.Lost == 0 {
 			return lossHiddenByRemoval
 		}
 		if r.isWeak() && s.Now.Messages.Lost == 0 {
@@ -91,7 +91,7 @@ func (r *syncRun) countStep(step Step, explanation string) Step {
 	step.Results = func(s *Observation) runreport.SyncResults {
 		r.result.Confirmed = s.Now.Messages.Confirmed
 		r.result.Lost = s.Now.Messages.Lost
-		r.result.LossUnknown = s.Now.Messages.LossUnknown
+		r.result.LossUnknown = s.Now.Messages.LossUnknown && s.Now.Messages.Lost == 0
 		if r.isWeak() {
 			return runreport.SyncResults{r.result}
 		}

@@ -49,14 +49,18 @@ type Messages struct {
 	OutOfOrder uint64 `json:"out_of_order"`
 	InDoubt    uint64 `json:"in_doubt"` // sends with an unknown outcome
 	Resent     uint64 `json:"resent"`   // in-doubt messages that the producer sent again
-	// LossUnknown means that messages may be lost, although Lost is 0.
+	// LossUnknown means that more messages may be lost than Lost counts.
 	LossUnknown bool `json:"loss_unknown,omitempty"`
 }
 
-// FormatLost returns a number of lost messages in decimal, or "unknown" if unknown is true.
+// FormatLost returns a number of lost messages in decimal, such as "160". If unknown is true, it returns a lower
+// bound such as "160+", or "unknown" instead of "0+".
 func FormatLost(lost uint64, unknown bool) string {
-	if unknown {
+	switch {
+	case unknown && lost == 0:
 		return "unknown"
+	case unknown:
+		return strconv.FormatUint(lost, 10) + "+"
 	}
 	return strconv.FormatUint(lost, 10)
 }

@@ -194,7 +194,7 @@ type Ledger struct {
 	Rate       float64
 	// Removed counts the confirmed messages that an operator has purged or moved before their delivery.
 	Removed uint64 `json:",omitempty"`
-	// LossUnknown means that messages may be lost, although Lost is 0.
+	// LossUnknown means that more messages may be lost than Lost counts.
 	LossUnknown bool `json:",omitempty"`
 	// Restarted means that a lesson has restarted the load generator, which resets the counters.
 	Restarted bool `json:",omitempty"`

@@ -102,7 +102,7 @@ func (d *drawing) drawCounts(top, chart *row) {
 	case s.LossUnknown():
 		lost = t.Paint(style.Dim, "loss unknown")
 	case s.Ledger.Lost > 0:
-		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Ledger.Lost)+" LOST ")
+		lost = t.Paint(style.BadBadge, " "+s.Ledger.LostText()+" LOST ")
 	}
 	const rateWidth = 8
 	chart.figure = component.Fit(d.figureWidth-1, component.Fill(rate, rateWidth)+lost, lost)

@@ -133,7 +133,7 @@ func (m *Model) seatCells(s Seat) []string {
 	case snap.LossUnknown():
 		lost = "?"
 	case snap.Ledger.Lost > 0:
-		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
+		lost = t.Paint(style.Bad, snap.Ledger.LostText())
 	}
 	progress, answers, score := lessonCells(t, snap.Lesson)
 	return []string{

@@ -266,7 +266,7 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 		if s.Snapshot != nil {
 			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %s\n",
 				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch,
-				runreport.FormatLost(s.Snapshot.Ledger.Lost, s.Snapshot.LossUnknown()))
+				runreport.FormatLost(s.Snapshot.Ledger.Lost, s.Snapshot.Ledger.LossUnknown))
 		}
 		if s.Problem != "" {
 			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)

@@ -349,9 +349,8 @@ func (v view) lostText() string {
 	if v.snap.LossUnknown() {
 		return v.theme.Paint(style.Dim, "–")
 	}
-	lost := v.snap.Ledger.Lost
-	if lost > 0 {
-		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+component.Grouped(lost))
+	if v.snap.Ledger.Lost > 0 {
+		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+v.snap.Ledger.LostText())
 	}
 	return v.theme.Paint(style.Good, v.theme.Glyphs.OK+" 0")
 }
