@@ -178,6 +178,8 @@ func (v view) membersTitle() string {
 		title += v.theme.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
 	case v.neverReadTree():
 		title += v.theme.Paint(style.Dim, "  epoch unknown")
+	case tree.Error != "":
+		title += v.theme.Paint(style.Dim, fmt.Sprintf("  last known: epoch %d, %s", tree.Epoch, phase))
 	default:
 		title += v.theme.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tree.Epoch, phase))
 	}
@@ -313,7 +315,7 @@ func (v view) memberState(r row) string {
 	case !hasSession:
 		text = n.State.Label() + " no session"
 		role = style.Warn
-	case n.ID == v.snap.Tree.Leader && !stateShowsElection:
+	case n.ID == v.snap.Tree.Leader && !stateShowsElection && v.snap.ZooKeeperUp():
 		text += " " + v.theme.Glyphs.Vote + " elected"
 	}
 	return v.theme.Paint(role, glyph+" "+text)
