@@ -218,9 +218,9 @@ func storeRepairCommand() *cobra.Command {
 		Long: `Quarantine a corrupt log and replace it with a copy of its intact part. A
 single flipped bit in a batch is corrected. Nothing is deleted.
 
-Stop the node first. Under systemd, run systemctl stop baton even if the node
-has exited. If messages are missing afterwards, the node starts but rejects
-clients until you accept the loss with baton cluster recover.
+Stop the node first. Under systemd, even if the node has exited, run
+systemctl stop baton. If messages are missing afterwards, the node starts but
+rejects clients until you accept the loss with baton cluster recover.
 
 In a cluster of several nodes, the leader repairs a corrupt follower automatically.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
