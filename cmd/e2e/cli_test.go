@@ -87,7 +87,7 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"dev zookeeper --ensemble 3 --data-dir d --listen :2181", "requires the form 127.0.0.1:port"},
 		{"dev zookeeper extra", `unexpected argument "extra"`},
 		{"status", "no cluster is selected"},
-		{"send", "QUEUE is missing, as in: baton send orders"},
+		{"send", "QUEUE is missing, as in: baton send tasks"},
 		{"send orders --body x", "no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK)"},
 		{"receive orders", "no cluster is selected"},
 		{"queue forward orders --to stomp://127.0.0.1:1", "no cluster is selected"},
