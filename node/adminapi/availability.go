@@ -46,6 +46,10 @@ type Availability struct {
 	Unavailable map[string]string // why a node does not count toward a quorum, by node ID
 	NoSession   []string          // nodes that cannot vote in an election
 	Unreachable map[string]string // a node that could not follow a follower, by the ID of that follower
+
+	// SessionsUnknown is true in the view of a leader that cannot reach ZooKeeper. The rules then assume that no
+	// node can vote.
+	SessionsUnknown bool
 }
 
 // AvailabilityOf derives the availability from status responses. For members without a report, it
@@ -142,6 +146,9 @@ const (
 // lacksQuorum reports whether less than a majority is available without the node `except`. If so, it
 // also describes the unavailable members.
 func (a Availability) lacksQuorum(m Membership, except string, purpose quorumPurpose) (causes string, lacks bool) {
+	if purpose == forElection && a.SessionsUnknown {
+		return a.Leader + " " + ReasonNoSession + ", and assumes that no node can", true
+	}
 	var reasons []string
 	available := 0
 	for _, id := range m.Nodes {

@@ -119,6 +119,7 @@ func (g *Guard) availability(status adminapi.Status) (adminapi.Availability, boo
 		a.Memberships = append(a.Memberships, g.target)
 	}
 
+	a.SessionsUnknown = !status.ZooKeeper.Connected
 	currentMembers := a.Memberships[0].Nodes
 	for _, id := range currentMembers {
 		if !hasSession(&status, id) {
@@ -149,8 +150,8 @@ func membershipsOf(c *group.ClusterData) []adminapi.Membership {
 	return memberships
 }
 
-// hasSession reports whether status shows that the node id has a ZooKeeper session.
+// hasSession reports whether the node id had a ZooKeeper session when the node of status last reached ZooKeeper.
 func hasSession(status *adminapi.Status, id string) bool {
 	isPeer := slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Node == id })
-	return status.ZooKeeper.Connected && (id == status.Node || isPeer)
+	return id == status.Node || isPeer
 }
