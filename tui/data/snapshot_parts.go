@@ -55,12 +55,15 @@ type Fault struct {
 	Target string // process name; empty if the action has no single target
 }
 
+// ZKModeNoQuorum is the mode of a ZooKeeper server that runs but is not part of a quorum. It reports no figures.
+const ZKModeNoQuorum = "no quorum"
+
 // ZKServer is the status that a ZooKeeper server reports for the srvr command.
 type ZKServer struct {
 	Address     string
 	At          time.Time // time of the last response; zero if none
 	Error       string    // error of the last request; "" on success
-	Mode        string    // server role: "leader", "follower", "standalone" or "observer"
+	Mode        string    // server role: "leader", "follower", "standalone", "observer" or ZKModeNoQuorum
 	Version     string
 	Connections int
 	NodeCount   int

@@ -252,8 +252,9 @@ func TestQueryZKServer(t *testing.T) {
 		"Zxid: 0x100000002\nMode: follower\x1b[2J\nNode count: 12\n")
 	require.NoError(t, err)
 	require.Equal(t, []any{`follower\x1b[2J`, "3.8.0-1", 4, 12}, []any{s.Mode, s.Version, s.Connections, s.NodeCount})
-	_, err = answer("This ZooKeeper instance is not currently serving requests\n")
-	require.ErrorContains(t, err, "no quorum")
+	s, err = answer("This ZooKeeper instance is not currently serving requests\n")
+	require.NoError(t, err, "the server is not down")
+	require.Equal(t, "no quorum", s.Mode)
 	_, err = answer("")
 	require.ErrorContains(t, err, "4lw.commands.whitelist")
 }

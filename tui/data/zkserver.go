@@ -69,7 +69,7 @@ func parseSrvr(answer string) (out ZKServer, err error) {
 		key, value, ok := strings.Cut(component.Clean(strings.TrimSpace(line)), ": ")
 		if !ok {
 			if strings.Contains(line, "not currently serving") {
-				return out, errors.New("the server is running, but the ensemble has no quorum")
+				return ZKServer{Mode: ZKModeNoQuorum}, nil
 			}
 			continue
 		}

@@ -674,7 +674,7 @@ func (v view) serverTable(host string, w int) component.Table {
 	return table
 }
 
-// serverRow returns the cells of a ZooKeeper server. Only a server that has responded has figures.
+// serverRow returns the cells of a ZooKeeper server. Only a server that serves clients has figures.
 func (v view) serverRow(server data.ZKServer, address string) []string {
 	var mode, connections, znodes, latency string
 	switch {
@@ -682,6 +682,8 @@ func (v view) serverRow(server data.ZKServer, address string) []string {
 		mode = v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" down")
 	case server.At.IsZero():
 		mode = v.theme.Paint(style.Dim, v.theme.Glyphs.Starting+" checking")
+	case server.Mode == data.ZKModeNoQuorum:
+		mode = v.theme.Paint(style.Warn, server.Mode)
 	default:
 		mode = v.theme.Paint(style.Text, server.Mode)
 		connections = strconv.Itoa(server.Connections)
