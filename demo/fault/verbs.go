@@ -337,7 +337,7 @@ func Verbs() []Verb {
 			Undo:           "heal",
 			Result:         "NODE's disk is slow",
 			TargetOptional: true,
-			Note:           "A send waits only for the fastest quorum, so the slow disk of one follower has little effect.",
+			Note:           "A send waits only for the fastest quorum. A slow disk delays sends only if that quorum needs it.",
 		},
 		{
 			Name:    "hang-disk",

@@ -412,7 +412,7 @@ func (v view) renderComparison(w, h int) []string {
 		lines = append(lines, component.FitSpread(w-4, aligned, [2]string{c.Action + count, figures}, [2]string{c.Action, figures}))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.theme.Paint(style.Dim, "no automatic failovers")}
+		lines = []string{v.theme.Paint(style.Dim, "no outages to compare")}
 	}
 	box := component.Box{
 		Title: v.theme.Paint(style.Strong, "outages") + v.theme.Paint(style.Dim, "  best / median / worst"),
