@@ -469,7 +469,7 @@ func TestEvaluateHealth(t *testing.T) {
 			n[1].s.Status.DiskFault = adminapi.DiskFull
 		}, "the disk of n2 is full", nil},
 		"full disk has been healed": {func(n []pair) {
-			n[1].p.DiskFreed = true
+			n[1].p.DiskHealed = true
 			n[1].s.Status.DiskFault = adminapi.DiskFull
 		}, "", nil},
 		"ZooKeeper disconnection is ignored": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},

@@ -51,7 +51,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	defer m.mu.Unlock()
 	change(&m.diskFaults)
 	if m.diskFaults.Full {
-		m.diskFreed.Store(false)
+		m.diskHealed.Store(false)
 	}
 	m.diskFaults.Quiet = c.Exercise().Active() // the node's log must not reveal a hidden fault
 	b, err := json.Marshal(m.diskFaults)
@@ -74,7 +74,7 @@ func (c *Cluster) clearDiskFaults(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.diskFaults.Full {
-		m.diskFreed.Store(true)
+		m.diskHealed.Store(true)
 	}
 	m.diskFaults = diskfault.Faults{}
 	if err := os.Remove(c.diskFaultFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -81,7 +81,7 @@ func nodeReportOf(p Process, last NodeStatus) adminapi.NodeReport {
 		report.Unreachable = adminapi.NodeStarting
 	default:
 		s := last.Status
-		if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
+		if p.DiskHealed && s.DiskFault == adminapi.DiskFull {
 			s.DiskFault = "" // a node reports a full disk for ten more election timeouts
 		}
 		report.Status = &s

@@ -23,7 +23,7 @@ type Process struct {
 	supervisor.Status
 	Kind        string
 	Partitioned bool   // the node is partitioned from its peers and from ZooKeeper
-	DiskFreed   bool   // a full-disk fault of the node has been healed
+	DiskHealed  bool   // a full-disk fault of the node has been healed
 	Mode        string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 
 	StartPending bool // the node has exited, and [Cluster.DoWatched] delays its start
@@ -64,7 +64,7 @@ func (c *Cluster) Nodes() []Process {
 			Status:       status,
 			Kind:         KindOfNode,
 			Partitioned:  c.cut[m.name],
-			DiskFreed:    m.diskFreed.Load(),
+			DiskHealed:   m.diskHealed.Load(),
 			StartPending: m.pendingStarts.Load() > 0 && !status.State.Alive(),
 		})
 	}
