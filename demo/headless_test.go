@@ -155,6 +155,15 @@ func TestHeadlessFailsWithoutLeader(t *testing.T) {
 	require.Contains(t, strings.Join(r.Problems, "\n"), "no reachable node is the leader")
 }
 
+func TestHeadlessComparesTheLogsOfAnUnhealthyCluster(t *testing.T) {
+	batontest.Long(t, "runs a load for seconds")
+	cfg := headlessConfig(t, 300*time.Millisecond, "", "diverge")
+	cfg.HealthTimeout = time.Nanosecond
+	r := runOnCluster(t, cfg)
+	require.False(t, r.Healthy)
+	require.ErrorContains(t, r.Err(), "logs differ")
+}
+
 func TestHeadlessReportsAfterInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cfg := headlessConfig(t, time.Hour, "kill-leader@59m", "")

@@ -45,7 +45,7 @@ type member struct {
 	plan         CatchUpPlan // zero until the catch-up begins
 	last         NodeStatus
 	diskFaults   diskfault.Faults   // current contents of the disk fault file
-	diskHealed   atomic.Bool        // a full-disk fault has been healed
+	diskHealed   atomic.Bool        // a full or slow disk has been healed
 	stopWatching context.CancelFunc // ends runStatus and runEvents; nil until the node starts
 }
 

@@ -410,6 +410,7 @@ func TestEvaluateHealth(t *testing.T) {
 		},
 			cluster.NodeStatus{Node: name, Status: st}}
 	}
+	slowDisk := []adminapi.Symptom{{Kind: "disk-slow", Name: "n2", FsyncMS: 5000}}
 	for name, c := range map[string]struct {
 		change  func(n []pair)
 		problem string
@@ -471,6 +472,13 @@ func TestEvaluateHealth(t *testing.T) {
 		"full disk has been healed": {func(n []pair) {
 			n[1].p.DiskHealed = true
 			n[1].s.Status.DiskFault = adminapi.DiskFull
+		}, "", nil},
+		"follower has a very slow disk": {func(n []pair) {
+			n[1].s.Status.History.Symptoms = slowDisk
+		}, "the disk of n2 is slow", nil},
+		"slow disk has been healed": {func(n []pair) {
+			n[1].p.DiskHealed = true
+			n[1].s.Status.History.Symptoms = slowDisk
 		}, "", nil},
 		"ZooKeeper disconnection is ignored": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
 	} {

@@ -50,7 +50,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.diskFaults)
-	if m.diskFaults.Full {
+	if m.diskFaults.Full || m.diskFaults.SyncDelayMS > 0 {
 		m.diskHealed.Store(false)
 	}
 	m.diskFaults.Quiet = c.Exercise().Active() // the node's log must not reveal a hidden fault
@@ -73,7 +73,7 @@ func (m *member) hasDiskFault() bool {
 func (c *Cluster) clearDiskFaults(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.diskFaults.Full {
+	if m.diskFaults.Full || m.diskFaults.SyncDelayMS > 0 {
 		m.diskHealed.Store(true)
 	}
 	m.diskFaults = diskfault.Faults{}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/demo/supervisor"
@@ -81,20 +82,30 @@ func nodeReportOf(p Process, last NodeStatus) adminapi.NodeReport {
 		report.Unreachable = adminapi.NodeStarting
 	default:
 		s := last.Status
-		if p.DiskHealed && s.DiskFault == adminapi.DiskFull {
-			s.DiskFault = "" // a node reports a full disk for ten more election timeouts
+		if p.DiskHealed {
+			clearDiskSymptoms(&s)
 		}
 		report.Status = &s
 	}
 	return report
 }
 
+// clearDiskSymptoms removes the reports of a full or slow disk from s. After a repair, a node reports a full disk for
+// ten more election timeouts, and an idle node reports a slow disk for a minute.
+func clearDiskSymptoms(s *adminapi.Status) {
+	if s.DiskFault == adminapi.DiskFull {
+		s.DiskFault = ""
+	}
+	isSlowDisk := func(symptom adminapi.Symptom) bool { return health.Kind(symptom.Kind) == health.DiskSlow }
+	s.History.Symptoms = slices.DeleteFunc(slices.Clone(s.History.Symptoms), isSlowDisk) // the cache shares the slice
+}
+
 // WaitLogsEqual waits until all available nodes report a log hash for a common position. It returns
-// an error if the hashes differ or ctx is cancelled.
+// an error if the hashes differ or ctx is cancelled. It compares the logs at least once.
 func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 	for {
 		var chains []adminapi.Chain
-		statuses := c.Poll(ctx)
+		statuses := c.Poll(context.WithoutCancel(ctx)) // each request has its own timeout
 		for i, p := range c.Nodes() {
 			if s := statuses[i]; !p.ExpectedDown() && s.Err == nil {
 				chains = append(chains, s.Status.Chain)

@@ -23,7 +23,7 @@ type Process struct {
 	supervisor.Status
 	Kind        string
 	Partitioned bool   // the node is partitioned from its peers and from ZooKeeper
-	DiskHealed  bool   // a full-disk fault of the node has been healed
+	DiskHealed  bool   // the node's full or slow disk has been healed, and has not become full or slow again
 	Mode        string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 
 	StartPending bool // the node has exited, and [Cluster.DoWatched] delays its start
