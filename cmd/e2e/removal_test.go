@@ -70,6 +70,13 @@ func TestHeadlessDemoPassesAfterQueueOperations(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, c.Do(within(t), "kill", leaderOf(t, c)))
 		},
+		"purge between refused operations": func(t *testing.T, _ *cluster.Cluster, leader *adminapi.Client) {
+			_, err := leader.MoveMessages(within(t), "orders", adminapi.Move{To: "orders", All: true}, nil)
+			require.Error(t, err)
+			_, err = leader.Purge(within(t), "orders", nil)
+			require.NoError(t, err)
+			require.Error(t, leader.DeleteQueue(within(t), "orders"), "the queue has consumers")
+		},
 		"move away": func(t *testing.T, _ *cluster.Cluster, leader *adminapi.Client) {
 			moveAll(t, leader, "orders", "parked")
 		},

@@ -18,7 +18,7 @@ import (
 // log the start of a removal that a list shows.
 const lossCheckEvery = 500 * time.Millisecond
 
-// removalStarted is the message that a node logs when a purge, move or deletion of a queue starts.
+// removalStarted is the message that a node logs when a purge or move starts.
 const removalStarted = "queue operation started"
 
 // lossChecker reports removals, failovers and the contents of the queues to the ledger of a load. The ledger needs
@@ -41,7 +41,7 @@ type removalKey struct {
 	action string
 }
 
-// removal is a purge, move or deletion of a queue that a node has started.
+// removal is a purge or move that a node has started.
 type removal struct {
 	queue     string
 	target    string    // target of a move; empty if there is none
@@ -191,9 +191,9 @@ type logRecord struct {
 	Queue string // start only
 	To    string // start only
 
-	Details  string // audit record only
-	Messages uint64 // audit record only
-	Outcome  string // audit record only
+	Details  string  // audit record only
+	Messages *uint64 // audit record only; nil if the request cannot have removed a message
+	Outcome  string  // audit record only
 }
 
 // readLine records the start or the result of a removal that a log line of m reports. It ignores all other lines.
@@ -215,22 +215,24 @@ func (k *lossChecker) readLine(m *member, line adminapi.LogLine) {
 	case record.Msg == "audit" && r != nil:
 		delete(k.removals, key)
 		k.finish(r, record)
-	case record.Msg == "audit" && record.Action == "delete queue": // a deletion by a JMS client has no start line
-		k.ledger.Removed(record.Details, record.Messages)
+	case record.Action == "delete queue" && record.Messages != nil: // only a JMS client can delete a queue with messages
+		k.ledger.Removed(record.Details, *record.Messages)
 	}
 }
 
 // finish records the result of r from its audit record. A failed operation may have removed more messages than the
 // record states.
 func (k *lossChecker) finish(r *removal, audit logRecord) {
-	if r.abandoned || audit.Outcome != adminapi.OutcomeDone {
-		k.abandon(r)
+	switch {
+	case r.abandoned:
 		return
-	}
-	if audit.Action == "move" {
-		k.ledger.Moved(r.queue, r.target, audit.Messages)
-	} else {
-		k.ledger.Removed(r.queue, audit.Messages)
+	case audit.Messages == nil: // the node refused the request
+	case audit.Outcome != adminapi.OutcomeDone:
+		k.ledger.RemovedUnknown(r.queue, r.target)
+	case audit.Action == "move":
+		k.ledger.Moved(r.queue, r.target, *audit.Messages)
+	default:
+		k.ledger.Removed(r.queue, *audit.Messages)
 	}
 	k.ledger.EndRemoval(r.queue)
 }

@@ -42,7 +42,7 @@ func (p *producer) entriesAfterResolved(last uint64) iter.Seq[*entry] {
 	}
 }
 
-// StartRemoval records that a purge, move or deletion of a queue is in progress. [Ledger.Resolve] skips that queue
+// StartRemoval records that a purge or move of a queue is in progress. [Ledger.Resolve] skips that queue
 // until each call has a matching call of [Ledger.EndRemoval]. StartRemoval ignores a queue without a producer.
 func (l *Ledger) StartRemoval(queueName string) {
 	l.mu.Lock()
@@ -91,7 +91,8 @@ func (l *Ledger) Moved(from, to string, n uint64) {
 
 // RemovedUnknown records that an operator has removed an unknown number of messages from the queue from. to is the
 // target of a move, or "" if there is none. All messages that were sent before this call can count as removed.
-// [Summary.LossUnknown] is true if [Ledger.Resolve] finds that any of them is missing.
+// [Summary.LossUnknown] is true if [Ledger.Resolve] finds that any of them is missing. A move resets the count of
+// reordered messages, as [Ledger.Moved] does.
 func (l *Ledger) RemovedUnknown(from, to string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -72,9 +72,8 @@ func (s *Server) operatorFor(w http.ResponseWriter, r *http.Request) Operator {
 
 func isDryRun(r *http.Request) bool { return r.URL.Query().Get("dry_run") == "true" }
 
-// logRemovalStart logs the start of a purge, move or deletion of a queue, unless the request is a dry run. The
-// request's audit entry follows when the operation ends, with the same action and remote address. more holds
-// additional key-value pairs.
+// logRemovalStart logs the start of a purge or move, unless the request is a dry run. The request's audit entry
+// follows when the operation ends, with the same action and remote address. more holds additional key-value pairs.
 func (s *Server) logRemovalStart(r *http.Request, action, queue string, more ...any) {
 	if isDryRun(r) {
 		return
@@ -305,7 +304,7 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request, queue string
 
 // streamProgress runs an operation and streams its progress as JSON lines, ending with the final
 // result. An error after the first line is reported in the last line, because the HTTP status is
-// already sent.
+// already sent. The audit entry has no number of messages if the node refused the request.
 func (s *Server) streamProgress(w http.ResponseWriter, operation func(report func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
@@ -325,8 +324,11 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 			write(p)
 		}
 	})
-	auditCount(w, p.Done)
-	failedBeforeStart := !headerSent && p.Done == 0
+	failedBeforeStart := err != nil && !headerSent && p.Done == 0
+	refused := failedBeforeStart && toStatusError(err).Status < http.StatusInternalServerError
+	if !refused {
+		auditCount(w, p.Done)
+	}
 	switch {
 	case err == nil:
 		p.Finished = true
@@ -341,7 +343,6 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 }
 
 func (s *Server) handleDeleteQueue(w http.ResponseWriter, r *http.Request, queue string) {
-	s.logRemovalStart(r, "delete queue", queue)
 	writeResult(w, struct{}{}, s.operatorFor(w, r).DeleteQueue(r.Context(), queue))
 }
 
