@@ -57,6 +57,10 @@ func (p *Page) startChange(change func(context.Context, page.Queues) (string, er
 
 // finishChange reports the result of a change and reloads the open queue.
 func (p *Page) finishChange(text string, err error) tea.Cmd {
+	switch adminapi.CodeOf(err) {
+	case adminapi.CodeNoQuorum, adminapi.CodeInDoubt, adminapi.CodeUnreachable:
+		err = fmt.Errorf("the change may still take effect: %w", err) // the footer cuts off the end of the text
+	}
 	status := p.ctx.Status.Report(text, err)
 	p.counting = nil // a pending count is outdated
 	switch {

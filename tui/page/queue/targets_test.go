@@ -131,3 +131,22 @@ func TestQuestionsNameALongQueueInFull(t *testing.T) {
 		require.Contains(t, regexp.MustCompile(`[^a-z.]`).ReplaceAllString(view, ""), name, view)
 	}
 }
+
+func TestFailedChangeSaysIfItMayTakeEffect(t *testing.T) {
+	for err, mayTakeEffect := range map[error]bool{
+		&adminapi.Error{Code: adminapi.CodeNoQuorum, Message: "no quorum"}:       true,
+		&adminapi.Error{Code: adminapi.CodeInDoubt, Message: "interrupted"}:      true,
+		&adminapi.UnreachableError{Address: "n1", Err: errors.New("reset")}:      true,
+		&adminapi.Error{Code: adminapi.CodeNotLeader, Message: "not the leader"}: false,
+	} {
+		d := pagetest.New(t, Screen, "healthy", 80, 24)
+		q := &pagetest.Queues{}
+		d.Context.Queues = q
+		d.Send(page.OpenMsg{Item: "orders"})
+		q.Err = err
+		d.Send("P", "y")
+		status := d.Context.Status.Text
+		require.Contains(t, status, err.Error())
+		require.Equal(t, mayTakeEffect, strings.HasPrefix(status, "the change may still take effect"), status)
+	}
+}
