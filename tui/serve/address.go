@@ -15,8 +15,8 @@ type localAddress struct {
 	defaultSource bool // the default route uses this source address
 }
 
-// bridgePrefixes start the names of the bridges that Docker, Podman, libvirt and LXD create.
-var bridgePrefixes = []string{"docker", "br-", "podman", "cni", "virbr", "lxdbr", "lxcbr"}
+// bridgePrefixes start the names of the bridges that Docker, Podman, libvirt, LXD, VirtualBox and VMware create.
+var bridgePrefixes = []string{"docker", "br-", "podman", "cni", "virbr", "lxdbr", "lxcbr", "vboxnet", "vmnet"}
 
 // externalAddress returns the IP address at which other machines most likely reach this one. It returns the host
 // name if the machine has no global unicast address.
