@@ -106,8 +106,8 @@ type CatchUpReport struct {
 
 	Sent      uint64 `json:"sent"`
 	Confirmed uint64 `json:"confirmed"`
-	// Unreceived counts the confirmed messages that the drain did not receive before its time limit. They
-	// may be lost, or may still be in the queue.
+	// Unreceived counts the confirmed messages that the drain did not receive. They may be lost or
+	// removed, or may still be in the queue.
 	Unreceived  uint64   `json:"unreceived"`
 	ChainsEqual bool     `json:"chains_equal"`
 	Problems    []string `json:"problems,omitempty"`

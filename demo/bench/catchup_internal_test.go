@@ -54,7 +54,7 @@ func TestFollowerStatusSurvivesASlowLeader(t *testing.T) {
 
 func TestUndrainedMessagesAreNotReportedAsLost(t *testing.T) {
 	for _, text := range []string{FailoverReport{Unreceived: 7}.Text(), CatchUpReport{Unreceived: 7}.Text()} {
-		require.Contains(t, text, "7 not received before the time limit")
+		require.Contains(t, text, "7 not received")
 		require.NotContains(t, text, "lost")
 	}
 }

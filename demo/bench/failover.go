@@ -102,8 +102,8 @@ type FailoverReport struct {
 	Failovers []runreport.Failover       `json:"failovers"`
 	Sent      uint64                     `json:"sent"`
 	Confirmed uint64                     `json:"confirmed"`
-	// Unreceived counts the confirmed messages that the drain did not receive before its time limit. They
-	// may be lost, or may still be in the queue.
+	// Unreceived counts the confirmed messages that the drain did not receive. They may be lost or
+	// removed, or may still be in the queue.
 	Unreceived uint64   `json:"unreceived"`
 	Problems   []string `json:"problems,omitempty"`
 }
@@ -274,5 +274,5 @@ func describeUnreceived(n uint64) string {
 	if n == 0 {
 		return "lost 0"
 	}
-	return fmt.Sprintf("%d not received before the time limit", n)
+	return fmt.Sprintf("%d not received", n)
 }

@@ -133,7 +133,7 @@ func verifyStep() Step {
 		Text: "every confirmed message was received",
 		Holds: func(s *Observation) bool {
 			m := s.Now.Messages
-			return queuesDrained(s) && m.Lost == 0 && m.Confirmed > 0
+			return queuesDrained(s) && m.Lost == 0 && !m.LossUnknown && m.Confirmed > 0
 		},
 	}
 	return Step{

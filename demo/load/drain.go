@@ -14,7 +14,8 @@ const drainQuietTime = 300 * time.Millisecond
 
 // Drain stops the producers, waits for their pending sends, and resumes paused consumers. It
 // returns when the ledger has no unresolved message and no further message has arrived for
-// drainQuietTime. It returns an error if a confirmed message was lost, or if ctx is cancelled first.
+// drainQuietTime. It returns an error if a confirmed message was lost, if the loss is unknown, or if ctx is
+// cancelled first.
 func (l *Load) Drain(ctx context.Context) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
