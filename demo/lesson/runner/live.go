@@ -141,8 +141,8 @@ func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeSta
 	return health.Find(c).Problems
 }
 
-// queueStats returns the queue statistics of the leader. It caches
-// them for freshFor/2. If the request fails, it returns the previous result.
+// queueStats returns the queue statistics of the leader. It caches them for freshFor/2. If the request
+// fails, it returns the previous result.
 func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	lc.mu.Lock()
 	defer lc.mu.Unlock()

@@ -120,12 +120,14 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	undoHelps := undo != "" && strings.Contains(strings.ToLower(forecast.Recovery), undo)
 	// The forecast treats a process that has just been started or resumed as down, until it responds.
 	awaitsEffect := firstNodeIn(s, data.StateStarting, data.StateUnknown) != nil || hasRecentRepair(s)
+	electionWillSucceed := len(forecast.Candidates) > 0 && s.ActiveFailover() != nil
+	failoverNeedsNoRepair := s.Health == data.HealthFailover && forecast.Recovery == ""
 	switch {
 	case forecast.DisksLost:
 		return "no action restores the lost disks; press " + key("q") + " and start a new demo"
 	case forecast.Recovery != "" && !undoHelps && !awaitsEffect:
 		return "press " + key(f.Hints.ActionMenu) + " to " + forecast.Recovery
-	case len(forecast.Candidates) > 0 && s.ActiveFailover() != nil, s.Health == data.HealthFailover && forecast.Recovery == "":
+	case electionWillSucceed, failoverNeedsNoRepair:
 		return "watch the election"
 	case undo != "" && !p.replayed && survivedFirstFailover(s):
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
