@@ -294,7 +294,7 @@ func (s *Snapshot) checkSuspicion(quorumSize int) Check {
 	return quorumCheck("suspicion", text, suspecting >= quorumSize, missing)
 }
 
-// hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
+// hasNewLeader reports whether ZooKeeper names a newly elected leader that is being promoted, or that no node follows yet.
 // The leader counts as new if it runs, a member has sealed its epoch, and no member suspects it.
 func (s *Snapshot) hasNewLeader() bool {
 	tree := &s.Tree
@@ -305,7 +305,7 @@ func (s *Snapshot) hasNewLeader() bool {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		knowsLeader := n.Status.Epoch >= tree.Epoch && n.Status.Leader != ""
-		if n.Fresh == Fresh && knowsLeader {
+		if n.Fresh == Fresh && knowsLeader && winner.State != StatePromoting {
 			return false
 		}
 	}

@@ -55,6 +55,18 @@ func TestChecklistDoesNotElectADeadNode(t *testing.T) {
 	}
 }
 
+// The winner of an election cannot serve until a slow follower has caught up.
+func TestChecklistWaitsForThePromotionOfAWinnerWithFollowers(t *testing.T) {
+	s := tuitest.Healthy()
+	s.NodeByID("n1").Status.State = adminapi.StatePromoting
+	for i := range s.Tree.Members {
+		s.Tree.Members[i].Sealed = s.Tree.Epoch
+	}
+	for _, check := range derived(s).Checklist() {
+		assert.Equal(t, check.Name == "promoted", check.State == data.CheckWaiting, check.Name)
+	}
+}
+
 func TestTransferNeedsZooKeeper(t *testing.T) {
 	assert.Equal(t, "The transfer fails: ZooKeeper is unreachable.", warningOf(t, tuitest.ZooKeeperDown(), "transfer", "n2"))
 	for _, id := range []string{"n1", "n2"} {

@@ -361,7 +361,7 @@ func formatEpoch(n uint64) string {
 // renderChecklist draws the pane that explains why the leader was elected or why none exists.
 func (v view) renderChecklist(lines []string, w, h int) []string {
 	leader := v.snap.LeaderNode()
-	blockedStates := []data.State{data.StateNoQuorum, data.StateStalled, data.StateHalted}
+	blockedStates := []data.State{data.StatePromoting, data.StateNoQuorum, data.StateStalled, data.StateHalted}
 	title, role := "why is there no leader?", style.Bad
 	switch {
 	case v.snap.Tree.Foreign:
