@@ -50,7 +50,8 @@ var explanations = [paneCount]dialog.Explanation{
 			"A column shows the worst state of its interval. " +
 			"In a demo, LOST counts the confirmed messages that left the queues without reaching the demo's consumers. " +
 			"The console cannot distinguish such a loss from a delivery to another client. " +
-			"Purged and moved messages count as removed.",
+			"Purged and moved messages count as removed. The loss is unknown if such an operation was interrupted, " +
+			"or if a weak sync mode may have lost messages.",
 		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"},
 	},
 	paneZooKeeper: {
