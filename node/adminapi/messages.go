@@ -286,7 +286,8 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 		}
 	}
 	err = cmp.Or(sc.Err(), io.ErrUnexpectedEOF)
-	return p, fmt.Errorf("node at %s did not finish the operation (%d messages processed): %w", c.Address, p.Done, textfmt.PlainError(err))
+	return p, fmt.Errorf("node at %s did not finish the operation (at least %d messages processed): %w",
+		c.Address, p.Done, textfmt.PlainError(err))
 }
 
 // sendJSON is like doRequest, but encodes body as JSON. The body may be nil.
