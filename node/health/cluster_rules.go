@@ -97,7 +97,7 @@ func (f *finder) checkAvailability() {
 		f.addStall(leader)
 	case f.unavailable == Inquorate:
 		f.addNoQuorum(leader)
-	case f.Outage.Forcible: // ZooKeeper lists too few voters for the next election
+	case f.Outage.Forcible && !hasLostZooKeeper(leader): // too few voters remain, even with the leader
 		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
 	default:
 		f.checkSendWait(leader)

@@ -575,6 +575,17 @@ func TestOutageGivesRecoveryAdvice(t *testing.T) {
 	require.Equal(t, "Force a recovery; see the manual.", list[0].Remedy)
 }
 
+// The outage is diagnosed from the znodes, so it takes a leader without a session for a stopped node.
+func TestServingLeaderWithoutZooKeeperNeedsNoRecovery(t *testing.T) {
+	for _, connected := range []bool{true, false} {
+		c := newCluster()
+		c.n1.ZooKeeper.Connected = connected
+		c.input.Outage = election.Outage{Cause: "n2 cannot vote", Remedy: "force a recovery", Forcible: true}
+		problems := describe(c.run(5, nil))
+		require.Equal(t, connected, strings.Contains(problems, "recovery required"), problems)
+	}
+}
+
 func TestUnknownNodesAreNotReportedAsLostQuorum(t *testing.T) {
 	require.Equal(t,
 		"CRIT zookeeper-unreachable zookeeper | unreachable; the node addresses are unknown, but the cluster may still serve clients | baton status",
