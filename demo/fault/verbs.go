@@ -249,7 +249,8 @@ func Verbs() []Verb {
 			Confirm: true,
 			Undo:    "heal",
 			Result:  "NODE is cut off from its clients",
-			Note:    "The nodes can still reach each other, so no failover occurs. Clients wait or try another node.",
+			Note: "The nodes can still reach each other, so no failover occurs. " +
+				"The demo's clients wait or try another node. Other clients are not affected.",
 		},
 		{
 			Name:    "delay",

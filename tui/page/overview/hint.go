@@ -124,12 +124,12 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	failoverNeedsNoRepair := s.Health == data.HealthFailover && forecast.Recovery == ""
 	switch {
 	case forecast.DisksLost:
-		return "no action restores the lost disks; press " + key("q") + " and start a new demo"
+		return "only a forced recovery helps; press " + key("!") + " for its command"
 	case forecast.Recovery != "" && !undoHelps && !awaitsEffect:
 		return "press " + key(f.Hints.ActionMenu) + " to " + forecast.Recovery
 	case electionWillSucceed, failoverNeedsNoRepair:
 		return "watch the election"
-	case undo != "" && !p.replayed && survivedFirstFailover(s):
+	case undo != "" && !p.replayed && survivedFirstFailover(s) && s.ZooKeeperUp():
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
 	}
 	if step := repairStep(f, key); step != "" {

@@ -235,7 +235,7 @@ func TestHintOffersNoRestartAfterTheLossOfTwoDisks(t *testing.T) {
 	}
 	s.Derive()
 	d.Context.Hints.Undo = "start n1"
-	require.Regexp(t, "Next: .*start a new demo", d.View())
+	require.Regexp(t, "Next: .*forced recovery", d.View())
 }
 
 func TestHintLeadsThroughTheTour(t *testing.T) {
