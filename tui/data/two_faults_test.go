@@ -67,6 +67,16 @@ func TestChecklistWaitsForThePromotionOfAWinnerWithFollowers(t *testing.T) {
 	}
 }
 
+func TestWarningNamesTheLossOfAWeakSyncMode(t *testing.T) {
+	const loss = "With local_disk, a failover can lose confirmed messages."
+	s := tuitest.Healthy()
+	assert.NotContains(t, warningOf(t, s, "cut", "n1"), "can lose")
+	s.NodeByID("n1").Status.Sync = "local_disk"
+	assert.Contains(t, warningOf(t, s, "cut", "n1"), loss)
+	assert.Contains(t, warningOf(t, s, "kill", "n1"), loss)
+	assert.NotContains(t, warningOf(t, s, "kill", "n2"), loss)
+}
+
 func TestTransferNeedsZooKeeper(t *testing.T) {
 	assert.Equal(t, "The transfer fails: ZooKeeper is unreachable.", warningOf(t, tuitest.ZooKeeperDown(), "transfer", "n2"))
 	for _, id := range []string{"n1", "n2"} {

@@ -226,15 +226,19 @@ func (v Verb) nodeWarning(s *Snapshot, n *Node, target string) []string {
 	if attached && n.Status.Clients.Connections > 0 {
 		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")
 	}
-	endsLeadership := v.Effect == fault.EffectTransfer || (v.Effect.TakesDown() && target == s.Leader)
+	takesLeaderDown := v.Effect.TakesDown() && target == s.Leader
+	endsLeadership := v.Effect == fault.EffectTransfer || takesLeaderDown
 	if attached && endsLeadership {
 		out = append(out, s.discardWarning()...)
 	}
 	if v.Effect != fault.EffectNone || !forecast.Unavailable { // such a note assumes that the cluster has no other fault
 		out = append(out, v.Note)
 	}
-	if v.LosesUnsynced {
+	switch {
+	case v.LosesUnsynced:
 		out = append(out, s.powerLossRisk(1))
+	case takesLeaderDown && s.Quorum.Replicas > 1 && !s.SyncMode().RequiresQuorum():
+		out = append(out, "With "+s.syncPolicy()+", a failover can lose confirmed messages.")
 	}
 	return slices.DeleteFunc(out, func(line string) bool { return line == "" })
 }
