@@ -261,7 +261,7 @@ func Verbs() []Verb {
 			Confirm: true,
 			Undo:    "heal",
 			Result:  "NODE's links are delayed by 200 ms each way",
-			Note:    "A send waits only for the fastest quorum. One slow follower has no effect, but a slow leader delays every send.",
+			Note:    "A send waits only for the fastest quorum. A slow node delays sends if it is the leader, or if the quorum needs it.",
 		},
 		{
 			Name:    "throttle",
@@ -272,7 +272,7 @@ func Verbs() []Verb {
 			Confirm: true,
 			Undo:    "heal",
 			Result:  "NODE's links are limited to 64 KiB/s",
-			Note:    "A throttled follower falls out of sync. A throttled leader slows down every producer.",
+			Note:    "Producers slow down if the node is the leader, or if the quorum needs it. Otherwise the node falls out of sync.",
 		},
 		{
 			Name:  CatchUpLimit,
