@@ -305,6 +305,32 @@ func TestBaseFileLeavesSpaceToSealEpoch(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+// The index or another process can take all space that a seal leaves free.
+func TestSealsSucceedWhileReleasedSpaceIsTaken(t *testing.T) {
+	disk := vfstest.NewDisk(vfstest.NewMem(), 64<<20)
+	s := openStore(t, store.Config{Dir: "/data", FS: disk, SegmentSize: 2 << 20})
+	for epoch := range record.Epoch(32) {
+		disk.SetFree(0)
+		require.NoError(t, s.Seal(epoch+1))
+	}
+	require.NoError(t, s.Close())
+}
+
+// A seal on a full disk can remove the META reserve even if it cannot shrink that file.
+func TestSealRemovesAReserveThatCannotShrink(t *testing.T) {
+	disk := vfstest.NewDisk(vfstest.NewMem(), 64<<20)
+	fs := vfs.NewHook(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Name, "reserve-meta") {
+			return vfs.ErrFull
+		}
+		return nil
+	})
+	s := openStore(t, store.Config{Dir: "/data", FS: fs, SegmentSize: 2 << 20})
+	disk.SetFree(0)
+	require.NoError(t, s.Seal(1))
+	require.NoError(t, s.Close())
+}
+
 // Opening the index writes a new manifest, and goleveldb reports a failure of that write only as text.
 func TestOpenOnFullDisk(t *testing.T) {
 	faults := vfstest.NewFaults(vfstest.NewMem())

@@ -24,6 +24,7 @@ const (
 	indexReserveBytes   = 32 << 20
 	indexReserveInitial = 1 << 20 // size of the index reserve until the first segment is full
 	metaReserveBytes    = 256 << 10
+	metaReserveStep     = 4 << 10 // one block of most file systems
 	reserveChunk        = 1 << 20
 
 	refillInterval = 250 * time.Millisecond // interval between attempts to refill the reserves
@@ -191,15 +192,25 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 // epoch. A node that cannot save it cannot vote.
 func (s *Store) sealReserveBytes() int64 { return s.reserves.meta.target / 2 }
 
-// withReserve runs a small write. If the disk is full, it shrinks the META reserve to `keep` bytes
-// and retries once. A write that fails on a full disk must have no effect.
+// withReserve runs a small write. While the disk is full, it shrinks the META reserve by one step
+// and retries, until `keep` bytes are left. Other writers can therefore take only the space that the
+// write has needed. A write that fails on a full disk must have no effect.
 func (s *Store) withReserve(keep int64, write func() error) error {
 	err := write()
-	if vfs.IsFull(err) {
-		s.useReserve(s.reserves.meta, keep) // retry even if this frees nothing; a concurrent refill may have released space
-		err = write()
+	if !vfs.IsFull(err) {
+		return err
 	}
-	return err
+	s.reserves.Lock()
+	size := s.reserves.meta.size
+	s.reserves.Unlock()
+	for {
+		size = max(keep, size-metaReserveStep)
+		s.useReserve(s.reserves.meta, size) // retry even if this frees nothing; a concurrent refill may have released space
+		err = write()
+		if !vfs.IsFull(err) || size == keep {
+			return err
+		}
+	}
 }
 
 // startRefill starts runRefill unless it is already running. The caller holds s.reserves.
