@@ -171,7 +171,7 @@ func (s *roleState) Service() (*broker.Broker, *connector.Server, error) {
 }
 
 // leaderService returns the leader's broker and client server. It returns an error from
-// [admin.NotLeader] if this node has no open broker.
+// [admin.NotLeader] or [admin.NotServing] if this node has no open broker.
 func (s *roleState) leaderService() (operator.Service, error) {
 	l, leader := s.currentLeadership()
 	if l == nil {
@@ -179,7 +179,7 @@ func (s *roleState) leaderService() (operator.Service, error) {
 	}
 	b, server := l.currentService()
 	if b == nil {
-		return operator.Service{}, admin.NotLeader(leader)
+		return operator.Service{}, admin.NotServing()
 	}
 	return operator.Service{
 		Epoch:             uint64(l.epoch),

@@ -39,6 +39,39 @@ func TestManualTwoHostsAreLost(t *testing.T) {
 	s.verify(load)
 }
 
+func TestManualCopyTheLog(t *testing.T) {
+	for role, leader := range map[string]string{"leader": "n1", "follower": "n2"} {
+		t.Run(role, func(t *testing.T) {
+			s := newSite(t)
+			s.install(plainZooKeeper)
+			s.makeLeader(leader)
+			s.powerOff(3) // n1 is then part of each quorum
+			s.paste("seq 500 | baton send orders")
+			s.powerOff(2)
+
+			// A leader writes backups until it has noticed both losses.
+			refusal := s.paste("while baton backup create - 2> refusal > /dev/null; do sleep 1; done; cat refusal")
+			require.Contains(t, refusal, "retry once a leader serves")
+			require.NotContains(t, refusal, "is not the leader")
+			const heading = "Copy the log before a forced recovery"
+			require.Contains(t, s.paste("$(grep -o 'baton help .*' refusal)"), heading)
+
+			s.follow(recoveryPage, heading)
+			s.follow(recoveryPage, "Two hosts are lost")
+			require.Equal(t, s.paste("seq 500"), s.paste("baton receive orders --count 500 2> /dev/null"))
+
+			reading := s.procedure(recoveryPage, "Reading a quarantined log", "QUARANTINED=survivor-log")
+			reading.run(1, 1)
+			for _, server := range codeBlocks(reading.steps[1]) {
+				s.paste(server.text + " >> rescue.log 2>&1 &")
+			}
+			s.paste("until baton cluster recover --zk 127.0.0.1:2182 --dry-run; do sleep 1; done")
+			reading.run(3, 4)
+			require.Equal(t, s.paste("seq 500"), s.paste("baton receive orders --zk 127.0.0.1:2182 --count 500 2> /dev/null"))
+		})
+	}
+}
+
 func TestManualRestore(t *testing.T) {
 	s := newSite(t)
 	s.install(plainZooKeeper)

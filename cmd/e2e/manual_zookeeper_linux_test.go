@@ -28,6 +28,39 @@ func TestManualZooKeeperCertificates(t *testing.T) {
 	load.end(t, 1)
 }
 
+func TestManualRepairOneZooKeeperServer(t *testing.T) {
+	s := newSite(t)
+	s.install(plainZooKeeper)
+	load := s.startLoad()
+	const heading = "Repair one ZooKeeper server"
+	for _, fault := range []struct{ message, damage string }{
+		{"CRC check failed", "for log in log.*; do printf damage | dd of=$log bs=1 seek=30 conv=notrunc; done"},
+		{"is less than accepted epoch", "printf 1000 > acceptedEpoch"},
+	} {
+		s.paste("baton cluster transfer-leader") // writes to ZooKeeper's log
+		s.pasteOn(3, "systemctl stop zookeeper")
+		s.awaitZooKeeper(1)
+		s.awaitZooKeeper(2)
+		s.pasteOn(3, "cd /var/lib/zookeeper/version-2; "+fault.damage+"; systemctl start zookeeper")
+		s.pasteOn(3, "until journalctl -u zookeeper | grep -m 1 '"+fault.message+"'; do sleep 1; done")
+
+		// A reader who names a healthy server must not lose its data.
+		mistake := s.procedure(recoveryPage, heading, "HOST=10.0.0.1", `OTHER_HOSTS="10.0.0.2 10.0.0.3"`)
+		output := s.paste(mistake.variables + "\nset +e\n" + shellScript(mistake.steps[0]) + "\nset -e")
+		require.Contains(t, output, "10.0.0.3 does not serve")
+		s.pasteOn(1, "systemctl is-active zookeeper")
+
+		require.Contains(t, s.follow(recoveryPage, heading), "Mode: follower")
+		s.awaitHealthy(health.RepeatedElections)
+	}
+
+	// The leader does not log the attempts of the faulty server to rejoin.
+	for host := 1; host <= 2; host++ {
+		require.NotContains(t, s.pasteOn(host, "journalctl -u zookeeper"), "quorum.LearnerHandler -")
+	}
+	load.end(t, 1)
+}
+
 // The site has only two spare hosts, so the second cluster has two nodes.
 func TestManualSplitWithZooKeeperTLS(t *testing.T) {
 	s := newSite(t)

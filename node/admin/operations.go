@@ -105,6 +105,12 @@ func NotLeader(leader string) error {
 	return &StatusError{http.StatusConflict, adminapi.CodeNotLeader, err}
 }
 
+// NotServing returns the [StatusError] of a leader whose broker is not open. It has the code of [NotLeader],
+// because the caller must also find the leader again and retry.
+func NotServing() error {
+	return &StatusError{http.StatusConflict, adminapi.CodeNotLeader, errors.New("the leader does not serve clients: see baton status")}
+}
+
 // toStatusError returns the [StatusError] in err's chain, or wraps err as an internal server error.
 func toStatusError(err error) *StatusError {
 	if r, ok := errors.AsType[*StatusError](err); ok {

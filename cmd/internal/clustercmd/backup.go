@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/adminapi"
 	"baton/node/pkg/escape"
 	"baton/node/znode"
 	"baton/store"
@@ -32,6 +33,9 @@ func backupCreateCommand() *cobra.Command {
 file, by convention named *.backup. The backup includes every message that was
 confirmed before the command started. It is verified as it is written, and FILE
 is created only if that succeeds.
+
+The command needs a leader that serves clients. A leader that has lost both its
+quorum and ZooKeeper does not.
 
 If no quorum answers the leader within its quorum-timeout, the backup may lack
 messages that a newer leader has confirmed. The command then writes the backup,
@@ -60,11 +64,11 @@ func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) 
 	}
 	admin, err := operator.Leader(cmd.Context())
 	if err != nil {
-		return err
+		return explainMissingLeader(err)
 	}
 	from, warning, err := admin.Backup(cmd.Context())
 	if err != nil {
-		return err
+		return explainMissingLeader(err)
 	}
 	defer from.Close()
 	var manifest snapshot.Manifest
@@ -76,6 +80,16 @@ func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) 
 		return fmt.Errorf("cannot write the backup to %s: %w", describeFile(name, "standard output"), explainTruncation(err))
 	}
 	return printBackup(cmd, name, "standard output", manifest, warning)
+}
+
+// explainMissingLeader adds the remedies to an error that means that no leader serves. It returns other errors unchanged.
+func explainMissingLeader(err error) error {
+	exit, _ := errors.AsType[cli.ExitError](err)
+	if exit.Code != cli.ExitUnreachable && adminapi.CodeOf(err) != adminapi.CodeNotLeader {
+		return err
+	}
+	return fmt.Errorf("cannot create a backup: %w; retry once a leader serves clients; if most nodes are permanently lost, "+
+		"see baton help disaster-recovery/copy-the-log-before-a-forced-recovery", err)
 }
 
 // copyBackup verifies a backup while it copies it.

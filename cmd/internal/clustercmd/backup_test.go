@@ -2,13 +2,29 @@ package clustercmd
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/internal/cli"
+	"baton/node/adminapi"
 	"baton/store/snapshot"
 )
+
+func TestBackupWithoutLeaderNamesTheRemedies(t *testing.T) {
+	for _, cause := range []error{
+		&adminapi.Error{Code: adminapi.CodeNotLeader, Message: "the leader does not serve clients"},
+		cli.Exit(cli.ExitUnreachable, errors.New("no leader")),
+	} {
+		err := explainMissingLeader(cause)
+		require.ErrorIs(t, err, cause)
+		require.ErrorContains(t, err, "retry once a leader serves")
+		require.ErrorContains(t, err, "baton help disaster-recovery/")
+	}
+	require.Equal(t, adminapi.ErrDenied, explainMissingLeader(adminapi.ErrDenied))
+}
 
 func TestBackupWarningOutput(t *testing.T) {
 	printSummary := func(format, warning string) (stdout, stderr string) {

@@ -37,7 +37,7 @@ type Service struct {
 
 // Config configures an [Operator].
 type Config struct {
-	// Service returns an error from [admin.NotLeader] if this node has no open broker.
+	// Service returns an error from [admin.NotLeader] or [admin.NotServing] if this node has no open broker.
 	Service func() (Service, error)
 	// Annotate adds the rates and symptoms to a list of connections.
 	Annotate func([]adminapi.Connection)
@@ -184,7 +184,7 @@ func (o Operator) PauseQueue(ctx context.Context, queue string, paused bool) err
 
 // Backup returns a snapshot of the leader's log. If no quorum confirms the leadership, the backup has a
 // warning, because a newer leader may have confirmed other messages. That is not an error, because
-// the recovery from a quorum loss starts with a backup.
+// an operator needs a backup before a forced recovery.
 func (o Operator) Backup(ctx context.Context) (admin.Backup, error) {
 	s, err := o.cfg.Service()
 	if err != nil {
