@@ -122,3 +122,17 @@ func TestProceduresKeepAnEarlierBackup(t *testing.T) {
 	})
 	require.NotZero(t, backups)
 }
+
+// An interactive zsh passes a comment to the command as arguments, and its "jobs -p" also prints the command lines.
+// A section that starts with a block of variables is a procedure, which requires bash.
+func TestExamplesOfTheManualWorkInZsh(t *testing.T) {
+	check := func(name, section string) {
+		assert.NotContains(t, section, "jobs -p", name)
+		if !strings.Contains(section, "#how-to-run-a-procedure") {
+			assert.NotRegexp(t, `(^|\s)#`, shellScript(section), name)
+		}
+	}
+	for _, pattern := range []string{"[^.]*.md", "*/[^.]*.md"} {
+		forEachSection(t, pattern, check)
+	}
+}

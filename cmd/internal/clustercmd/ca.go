@@ -41,8 +41,9 @@ step 4, step 1 begins a new rotation, and the other steps have nothing left to d
   3.  Remove the old CA from each ca.crt. Then restart the nodes.
   4.  Verify that nothing in the cluster trusts the old CA.
 
-"CA rotation" in baton help certificates has the complete procedure.`,
-		Example: "  " + rotateCA + " prod --step 1\n  " + rotateCA + " prod --step 2 --skip n3  # n3 is down",
+"CA rotation" in baton help certificates has the complete procedure.
+In the second example, n3 is down.`,
+		Example: "  " + rotateCA + " prod --step 1\n  " + rotateCA + " prod --step 2 --skip n3",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return r.runOnline(cmd) },
 	}
 	flags := c.Flags()

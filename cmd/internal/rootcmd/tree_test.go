@@ -81,7 +81,7 @@ func TestExamplesParse(t *testing.T) {
 		for line := range strings.SplitSeq(strings.ReplaceAll(examples, "\\\n", ""), "\n") {
 			args := word.FindAllString(line, -1)
 			args = args[slices.Index(args, "baton")+1:]
-			if i := slices.IndexFunc(args, func(s string) bool { return strings.ContainsAny(s[:1], "|>#") }); i >= 0 {
+			if i := slices.IndexFunc(args, func(s string) bool { return strings.ContainsAny(s[:1], "|>") }); i >= 0 {
 				args = args[:i]
 			}
 			cmd, resolved := resolve(NewTree(), args)
@@ -93,6 +93,13 @@ func TestExamplesParse(t *testing.T) {
 				assert.True(t, !f.Hidden || pathOf(cmd) == "config check", "%s uses the hidden flag --%s", line, f.Name)
 			})
 		}
+	}
+}
+
+// An interactive zsh passes a comment to the command as arguments.
+func TestExamplesHaveNoComments(t *testing.T) {
+	for _, c := range visibleCommands(NewTree()) {
+		assert.NotRegexp(t, `(^|\s)#`, c.Example, c.CommandPath())
 	}
 }
 

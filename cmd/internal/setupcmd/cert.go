@@ -39,12 +39,14 @@ ZooKeeper servers.
 
 Earlier certificates of NAME stay valid. If one leaks, use baton cert revoke.
 
-The command warns if a saved context shows that a rotation has retired the CA in DIR.`,
+The command warns if a saved context shows that a rotation has retired the CA in DIR.
+
+In the examples, n3 has moved, n4 is a new node, and billing is a user.`,
 		Example: "  baton cert issue prod n1\n" +
 			"  baton cert issue prod n1 --san mq.example.com\n" +
-			"  baton cert issue prod n3 --address 10.0.0.9  # n3 has moved\n" +
-			"  baton cert issue prod n4 --address 10.0.0.4  # a new node\n" +
-			"  baton cert issue prod billing                # a user",
+			"  baton cert issue prod n3 --address 10.0.0.9\n" +
+			"  baton cert issue prod n4 --address 10.0.0.4\n" +
+			"  baton cert issue prod billing",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if life <= 0 {
 				return cli.UsageError("--valid-for is %s: it must be positive", life)

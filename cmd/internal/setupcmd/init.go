@@ -89,11 +89,12 @@ then also valid for NAME, NAME.NAMESPACE and NAME.NAMESPACE.svc.cluster.local.
 
 With --update, the command writes --zk and --zk-path to every configuration file in
 the existing directory NAME, and to the saved contexts of that cluster. A server
-without a port gets the port of the current servers. Running nodes are not changed.`,
+without a port gets the port of the current servers. Running nodes are not changed.
+In the last example, zk4 replaces zk3.`,
 		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
 			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com\n" +
 			"  baton cluster init prod --from imported --nodes n1=mq1,n2=mq2,n3=mq3\n" +
-			"  baton cluster init prod --update --zk zk1,zk2,zk4  # zk4 replaces zk3",
+			"  baton cluster init prod --update --zk zk1,zk2,zk4",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.name = args[0]
 			if p.name == cli.NoContext {
@@ -518,15 +519,15 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		return
 	}
 	p.printZooKeeperSteps(out)
-	fmt.Fprint(out, "\nCopy each node's directory to its host, and start the node:\n\n")
+	fmt.Fprint(out, "\nCopy each node's directory to its host:\n\n")
 	for _, m := range p.members {
 		host := m.address
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n",
-			filepath.Join(p.name, m.id), host, cli.SettingsName)
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton\n", filepath.Join(p.name, m.id), host)
 	}
+	fmt.Fprintf(out, "\nOn each host, flush the files and start the node:\n\n  sync && baton node run --config /etc/baton/%s\n", cli.SettingsName)
 }
 
 // printClientSettings prints the addresses and the credentials for applications.
