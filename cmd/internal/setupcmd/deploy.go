@@ -490,6 +490,18 @@ const (
 	queueLegend = "{{queue}}"
 )
 
+// A follower reports the state of the log that it has applied, which is outdated after a restart and during a catch-up.
+const (
+	// leaderEnqueued is the number of messages that the existing queues have received, according to the leader.
+	leaderEnqueued = `max(baton_messages_total{@,event="enqueued"} and on (instance) baton_leader{@} == 1)`
+	// sendRate is the number of sends per second in the last minute. The deletion of a queue lowers leaderEnqueued, and
+	// rate would take that for a reset. The query therefore adds the increases of twelve steps of 5 s. idelta also
+	// finds the increase across a failover. A range of 1m would have thirteen steps in Prometheus 2.
+	sendRate = "sum_over_time(clamp_min(idelta(" + leaderEnqueued + "[1m:5s]) and " + leaderEnqueued + ", 0)[59s999ms:5s]) / 60"
+	// queueDepth omits the followers while there is a leader.
+	queueDepth = "baton_queue_depth{@} unless on (instance) (baton_leader{@} == 0 and on () baton_leader{@} == 1)"
+)
+
 // panels lists the charts. In a query, "@" stands for the matcher of the selected cluster.
 var panels = []panel{
 	{"Leader", "short", [][2]string{{"baton_leader{@}", nodeLegend}}},
@@ -498,11 +510,11 @@ var panels = []panel{
 		{"max(baton_replicas{@})", "configured"},
 	}},
 	{"Message rate", "ops", [][2]string{
-		{`max(rate(baton_messages_total{@,event="enqueued"}[1m]))`, "sent"}, // every node counts each message
+		{sendRate, "sent"},
 		{`sum(rate(baton_messages_total{@,event="consumed"}[1m]))`, "consumed"},
 	}},
 	{"Commit latency", "s", [][2]string{{"max by (quantile) (baton_commit_seconds{@})", "{{quantile}}"}}},
-	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth{@}))", queueLegend}}},
+	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (" + queueDepth + "))", queueLegend}}},
 	{"Age of the oldest message", "s", [][2]string{
 		{"topk(10, max by (queue) (baton_queue_oldest_seconds{@}))", queueLegend},
 	}},
