@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -216,6 +217,31 @@ func TestLossStandsOutWithoutColour(t *testing.T) {
 	step.Results = append(step.Results, runreport.SyncResult{Sync: "quorum_disk", Confirmed: 700})
 	for _, l.Step = range []int{len(l.Steps) - 1, len(l.Steps)} {
 		require.Regexp(t, `local_disk +quorum_disk .*\n.* 900 +700 .*\n.* !!! 485 LOST !!! +none `, d.View())
+	}
+}
+
+func TestComparisonIsWholeAtEveryWidth(t *testing.T) {
+	partition := runreport.SyncResults{
+		{Sync: "local_disk", Confirmed: 123456, Lost: 12345},
+		{Sync: "quorum_disk", Confirmed: 700},
+	}
+	powerLoss := slices.Clone(partition)
+	powerLoss[0].SlowDiskRate = 300
+	powerLoss[1].SlowDiskRate = 10
+	for width := 80; width <= 200; width++ {
+		d := pagetest.New(t, Screen, "lesson", width, 24+width%2*12)
+		l := d.Context.Live.Lesson
+		last := len(l.Steps) - 1
+		l.Steps[last].Ready = true
+		for _, results := range []runreport.SyncResults{partition, powerLoss} {
+			l.Steps[last].Results = results
+			for _, l.Step = range []int{last, last + 1} {
+				words := strings.Join(strings.Fields(d.View()), " ")
+				for _, row := range results.Table() {
+					require.Contains(t, words, strings.Join(row, " ")+" ", "width %d", width)
+				}
+			}
+		}
 	}
 }
 

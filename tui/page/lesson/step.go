@@ -162,10 +162,21 @@ func (p *textBuilder) addLossBanner() {
 
 // addComparison appends the results of the sync modes side by side, once two modes have run.
 func (p *textBuilder) addComparison(results runreport.SyncResults) {
+	lines := p.comparisonLines(results)
+	for _, line := range lines {
+		p.addLines(rankRequired, component.Cut(line, p.w, p.t.Glyphs.Ellipsis))
+	}
+	if lines != nil {
+		p.addBlankLine()
+	}
+}
+
+// comparisonLines returns the table of the results at its full width, or nil for fewer than two results.
+func (v view) comparisonLines(results runreport.SyncResults) (lines []string) {
 	table := results.Table()
 	widths := textfmt.ColumnWidths(table)
 	for i, row := range table {
-		line := p.t.Paint(style.Dim, component.Pad(row[0], widths[0]))
+		line := v.t.Paint(style.Dim, component.Pad(row[0], widths[0]))
 		for j, result := range results {
 			role := style.Strong
 			isLossRow := i == len(table)-1
@@ -175,13 +186,11 @@ func (p *textBuilder) addComparison(results runreport.SyncResults) {
 			case isLossRow:
 				role = style.GoodBadge
 			}
-			line += "  " + p.t.Paint(role, fmt.Sprintf(" %*s ", widths[j+1], row[j+1]))
+			line += "  " + v.t.Paint(role, fmt.Sprintf(" %*s ", widths[j+1], row[j+1]))
 		}
-		p.addLines(rankRequired, component.Cut(line, p.w, p.t.Glyphs.Ellipsis))
+		lines = append(lines, line)
 	}
-	if table != nil {
-		p.addBlankLine()
-	}
+	return lines
 }
 
 // addStep appends the current step, with its question, action, checks and result.

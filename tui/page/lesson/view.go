@@ -13,6 +13,11 @@ import (
 	"baton/tui/timeline"
 )
 
+const (
+	frameWidth   = 4  // border and padding on both sides of a pane
+	minSideWidth = 30 // of the panes beside the step
+)
+
 // render draws the table of contents, or the timeline above the current step. A wide screen also has panes
 // beside the step.
 func (p *Page) render(f page.Frame) []string {
@@ -27,7 +32,7 @@ func (p *Page) render(f page.Frame) []string {
 	wide := f.W >= 110 && f.H >= 24
 	stepWidth := f.W
 	if wide {
-		stepWidth = max(50, f.W*55/100)
+		stepWidth = max(f.W*55/100, min(v.comparisonWidth(), f.W-minSideWidth))
 	}
 	picture := v.renderTimeline(stepWidth)
 	h := f.H - len(picture)
@@ -37,6 +42,16 @@ func (p *Page) render(f page.Frame) []string {
 	sideWidth := f.W - stepWidth
 	panes := component.JoinHorizontal([]int{stepWidth, sideWidth}, v.renderStep(stepWidth, h), v.renderSide(sideWidth, h))
 	return append(picture, panes...)
+}
+
+// comparisonWidth returns the width of a pane that fits the lesson's table of results, or 0 if there is no table yet.
+func (v view) comparisonWidth() (width int) {
+	for _, step := range v.l.Steps {
+		for _, line := range v.comparisonLines(step.Results) {
+			width = max(width, component.Width(line)+frameWidth)
+		}
+	}
+	return width
 }
 
 // renderTimeline draws the cluster since the start of the lesson, in the rows that the step's text leaves free. The text
@@ -63,10 +78,7 @@ func (v view) renderTimeline(w int) []string {
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
 func (v view) renderSide(w, h int) (side []string) {
-	const (
-		borderRows = 2
-		frameWidth = 4 // border and padding on both sides
-	)
+	const borderRows = 2
 	freeRows := func() int { return h - len(side) }
 
 	audienceRows := len(v.audienceLines(w - frameWidth))
