@@ -104,6 +104,7 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		Sealed:               record.Epoch(status.Sealed),
 		Down:                 !n.State.isRunning(),
 		ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n),
+		Isolated:             s.isIsolated(n),
 		Halted:               status.Halt != nil,
 		Damaged:              status.Storage.Corruption != "" && replicas > 1,
 	}
@@ -145,6 +146,13 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		f.LastEpoch = record.Epoch(s.Epoch)
 	}
 	return f
+}
+
+// isIsolated reports whether a demo has partitioned the node from all of its peers, in at least one direction.
+func (s *Snapshot) isIsolated(n *Node) bool {
+	return slices.ContainsFunc(s.Faults, func(f Fault) bool {
+		return f.Target == n.ID && slices.Contains([]string{ActionCut, "cut-in", "cut-out"}, f.Action)
+	})
 }
 
 // injectedDiskFaults maps the actions that stop all writes of a node to the fault that the node then reports.
@@ -320,6 +328,7 @@ func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 			n := &sit.Nodes[i]
 			if n.ID == target {
 				n.ZooKeeperUnreachable = true
+				n.Isolated = n.Isolated || action == ActionCut
 			} else if action == ActionCut { // a full partition also separates the target from its peers
 				sit.Cut[forecast.Route{From: target, To: n.ID}] = true
 			}

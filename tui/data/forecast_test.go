@@ -87,7 +87,7 @@ var situations = []struct {
 	{3, "kill n1, 8s, kill n2, 8s", "no leader can be elected: n1 is down, n2 is down; start n1 or start n2"},
 	{3, "kill n1, kill n2, 8s, kill n3", "no leader can be elected: n1 is down, n2 is down; start any 2 of n1, n2, n3"},
 	{3, "kill n1, kill n2, kill n3, 8s", "no leader can be elected: n1 is down, n2 is down, n3 is down; start any 2 of n1, n2, n3"},
-	{3, "kill n3, 8s, cut n1", "no leader can be elected: n3 is down; heal n1 or heal n2 or start n3"},
+	{3, "kill n3, 8s, cut n1", "no leader can be elected: n3 is down; heal n1 or start n3"},
 	{3, "start n4, 3s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
 	{5, "kill n1", "n2 or n3 becomes leader. The logs are equal, so n2 (joined first) wins unless the other nodes form a quorum first"},
 	{5, "kill n2, 8s, kill n1", "n3 becomes leader because the logs are equal and it joined first"},
@@ -169,6 +169,26 @@ func TestWarningAdvisesOnlyWhatRecovers(t *testing.T) {
 	assert.NotContains(t, twoDisksLost, "start")
 
 	assert.NotContains(t, warning("kill n3, 8s, restart n1"), "start n1", "n1 starts by itself")
+}
+
+// In a demo, the links to an isolated node stay blocked until that node is healed.
+func TestRecoveryHealsTheIsolatedNode(t *testing.T) {
+	for _, c := range []struct {
+		script string
+		faults []data.Fault
+		want   string
+	}{
+		{"kill n3, 8s, cut n1", nil, "heal n1 or start n3"},
+		{"cut n1, 8s, kill n2", []data.Fault{{Action: "cut-in", Target: "n1"}}, "heal n1 or start n2"},
+		{"kill n3, 8s, cut-zookeeper n2, 8s, cut n1", nil, "heal n1"},
+		{"kill n3, 8s, cut n2, 1s, cut n1", []data.Fault{{Action: "cut", Target: "n2"}}, "heal n1 and n2, or heal n1 and start n3, or heal n2 and start n3"},
+	} {
+		scenario, last := runScript(3, c.script)
+		action, target, _ := strings.Cut(last, " ")
+		s := snapshotOf(scenario, false)
+		s.Faults = c.faults
+		assert.Equal(t, c.want, s.Forecast(action, target).Recovery, c.script)
+	}
 }
 
 // parseRecovery parses the recovery text of a forecast into the commands of each option.

@@ -35,6 +35,7 @@ type Node struct {
 
 	Down                 bool // the process is stopped or paused
 	ZooKeeperUnreachable bool
+	Isolated             bool   // the fault of the node's cut routes is at this node, so healing a peer does not repair them
 	Halted               bool   // the node cannot apply its log, so it cannot serve clients
 	UnhealthyReason      string // why the node should not lead; "" if it is healthy
 
@@ -216,11 +217,20 @@ func (s Situation) withRemedies(remedies []Remedy) Situation {
 	return s
 }
 
-// withHealedNode returns a copy of the situation in which the node reaches ZooKeeper and all other nodes.
+// withHealedNode returns a copy of the situation in which the node reaches ZooKeeper, and all other
+// nodes that are not isolated.
 func (s Situation) withHealedNode(id string) Situation {
-	s = s.updateNodes(func(n *Node) bool { return n.ID == id }, func(n *Node) { n.ZooKeeperUnreachable = false })
+	s = s.updateNodes(func(n *Node) bool { return n.ID == id }, func(n *Node) {
+		n.ZooKeeperUnreachable = false
+		n.Isolated = false
+	})
 	s.Cut = maps.Clone(s.Cut)
-	maps.DeleteFunc(s.Cut, func(route Route, _ bool) bool { return route.From == id || route.To == id })
+	for _, peer := range s.Nodes {
+		if !peer.Isolated {
+			delete(s.Cut, Route{id, peer.ID})
+			delete(s.Cut, Route{peer.ID, id})
+		}
+	}
 	return s
 }
 
