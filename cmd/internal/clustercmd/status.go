@@ -404,8 +404,8 @@ func (s clusterStatus) print(w io.Writer) error {
 func (s clusterStatus) printWithin(w io.Writer, width int) error {
 	writeWrapped(w, width, "", s.headline())
 	fmt.Fprintln(w)
-	t := cli.NewFittedTable(w, width, "ADMIN", "APPEND", "CLIENTS", "EPOCH")
-	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
+	t := cli.NewFittedTable(w, width, "ADMIN", "APPEND", "STOMP", "EPOCH")
+	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tSTOMP\tADMIN")
 	for _, n := range s.Nodes {
 		s.printNodeRow(t, n)
 	}
