@@ -42,15 +42,20 @@ func (r *recorder) listEvents() []Event {
 }
 
 // CountLogLines returns how often a node has logged a message.
-func (c *Cluster) CountLogLines(id, message string) (count int) {
+func (c *Cluster) CountLogLines(id, message string) int {
+	return len(c.LogLines(id, message))
+}
+
+// LogLines returns the lines in which a node has logged a message, oldest first.
+func (c *Cluster) LogLines(id, message string) (lines []Event) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	for _, e := range c.log.lines {
 		if e.Node == id && e.Kind == "" && e.Text == message {
-			count++
+			lines = append(lines, e)
 		}
 	}
-	return count
+	return lines
 }
 
 func (r *recorder) String() string {

@@ -104,7 +104,12 @@ func (p *Port) Conn(nc net.Conn) *Conn { return &Conn{Conn: nc, port: p} }
 // the client certificate, and reports a rejected connection to Port.Refused.
 func (c *Conn) handshakeOnce() error {
 	c.once.Do(func() {
-		c.stream, c.err = c.port.handshake(c.Conn)
+		first := make([]byte, 1)
+		_, c.err = io.ReadFull(c.Conn, first)
+		if c.err != nil { // a TCP health check sends nothing, and may reset the connection
+			return
+		}
+		c.stream, c.err = c.port.handshake(c.Conn, first)
 		if tlsConn, ok := c.stream.(*tls.Conn); ok {
 			if chain := tlsConn.ConnectionState().PeerCertificates; len(chain) > 0 {
 				c.leaf.Store(new(Describe(chain[0])))
@@ -197,13 +202,9 @@ func isDisconnect(err error) bool {
 		errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
-// TLS. If the port refuses plaintext, it sends the hint to a plaintext client and returns a HandshakeError.
-func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
-	first := make([]byte, 1)
-	if _, err := io.ReadFull(nc, first); err != nil {
-		return nil, err
-	}
+// handshake performs the TLS handshake if the client uses TLS. first is the byte that was already read from
+// nc. If the port refuses plaintext, it sends the hint to a plaintext client and returns a HandshakeError.
+func (p *Port) handshake(nc net.Conn, first []byte) (net.Conn, error) {
 	peeked := &peekedConn{Conn: nc, first: bytes.NewReader(first)}
 	if first[0] == FirstByte {
 		return p.handshakeTLS(peeked)

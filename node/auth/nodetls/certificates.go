@@ -30,6 +30,7 @@ import (
 
 	"baton/node/admin/events"
 	"baton/node/adminapi"
+	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 	"baton/node/listener"
@@ -161,6 +162,7 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 	if id.Spec().WebSocket && requirement == certs.OptionalCert {
 		omitCertificateRequestForBrowsers(server)
 	}
+	var rejectionLog auth.LogLimiter
 	return &certs.Port{
 		TLS:      server,
 		Cluster:  ownName.Cluster,
@@ -169,7 +171,11 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 		Check:    check,
 		HTTPHint: httpHint,
 		Refused: func(remote net.Addr, why error) {
-			c.cfg.Logger.Info("TLS connection rejected", "port", id.String(), "remote", remote, "error", why)
+			attrs, mayLog := rejectionLog.Allow(time.Now())
+			if mayLog {
+				attrs = append(attrs, "port", id.String(), "remote", remote, "error", why)
+				c.cfg.Logger.Info("TLS connection rejected", attrs...)
+			}
 		},
 	}
 }

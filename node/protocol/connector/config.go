@@ -12,6 +12,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"
+	"baton/node/listener"
 	"baton/node/protocol/stompws"
 )
 
@@ -37,6 +38,8 @@ const (
 
 // Protocol creates the connection handlers for one wire protocol.
 type Protocol interface {
+	// ID returns the protocol's row in the table of listeners.
+	ID() listener.ID
 	// NewHandler returns the handler for a new connection, from which nothing has been read yet.
 	NewHandler(*Conn) Handler
 	// RejectionFrame returns the bytes to send to a client whose connection is rejected. The result

@@ -66,6 +66,10 @@ type Conn struct {
 	receivedData  bool                       // at least one byte has been read
 	loginDeadline time.Time
 
+	greeting          greeting
+	greetingInspected bool        // further input cannot change the result of inspectGreeting
+	wrongPort         atomic.Bool // the client uses another protocol than the listener
+
 	sent     atomic.Uint64 // number of messages that the client has sent
 	activity activity
 
@@ -191,7 +195,7 @@ func (c *Conn) endSession(graceful bool) {
 }
 
 // runHandler runs the handler and reports whether the connection ends gracefully. It also logs parser
-// panics, failed TLS handshakes and login timeouts.
+// panics, clients at the wrong port, failed TLS handshakes and login timeouts.
 func (c *Conn) runHandler() (graceful bool) {
 	defer c.exitOnPanic()
 	err := c.handler.ServeClient()
@@ -199,6 +203,7 @@ func (c *Conn) runHandler() (graceful bool) {
 		c.s.panics.Add(1)
 		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
+	c.finishGreeting(err)
 	c.recordFailedTLS(err)
 	loginTimedOut := errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && !c.isLoggedIn()
 	if loginTimedOut {
@@ -229,7 +234,12 @@ func (c *Conn) RecordError(op health.Operation, err error) {
 	c.logLimit(err)
 }
 
-func (c *Conn) logLimit(err error) { c.s.cfg.Broker.LogLimit(c.Host, err) }
+// logLimit logs an exceeded limit. It ignores a client at the wrong port, because a higher limit would not help it.
+func (c *Conn) logLimit(err error) {
+	if !c.wrongPort.Load() {
+		c.s.cfg.Broker.LogLimit(c.Host, err)
+	}
+}
 
 // RecordReceipts counts n receipts. The `stored` flag indicates that at least one confirms a
 // committed message. It is safe for concurrent use.
@@ -334,6 +344,10 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	default:
 		n, err = c.detectTransport(p)
 	}
+	if !c.greetingInspected {
+		c.inspectGreeting(p[:n])
+		c.greetingInspected = c.greetingInspected || err != nil // no input follows an error
+	}
 	c.body.received += n
 	return n, err
 }
@@ -344,7 +358,11 @@ func (c *Conn) detectTransport(p []byte) (int, error) {
 	c.receivedData = n > 0
 	clientUsesTLS := n > 0 && p[0] == certs.FirstByte
 	if clientUsesTLS && c.listener.Port == nil {
-		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "remedy", "start the node with --tls")
+		attrs, mayLog := c.s.tlsRejectionLog.Allow(time.Now())
+		if mayLog {
+			attrs = append(attrs, "remote", c.Host, "remedy", "start the node with --tls")
+			c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", attrs...)
+		}
 		c.RecordFailedHandshake(health.SettingTLS, "the client uses TLS, but the node does not")
 		return 0, ErrDisconnected
 	}

@@ -171,19 +171,27 @@ func (c *Conn) RecordFailedHandshake(setting, reason string) {
 	})
 }
 
-// clientGreeting matches the first bytes of a STOMP, OpenWire or WebSocket client. It does not match
-// the probe of a load balancer.
-var clientGreeting = regexp.MustCompile(`(?i)^\s*(CONNECT|STOMP)\r?\n|^(?s:.{5})ActiveMQ|\nupgrade:\s*websocket`)
+var webSocketUpgrade = regexp.MustCompile(`(?i)\nupgrade:\s*websocket`)
+
+// isClientGreeting reports whether input starts the connection of a messaging client, with or without
+// WebSocket. It is false for the probe of a load balancer.
+func isClientGreeting(input []byte) bool {
+	var g greeting
+	g.add(input)
+	protocol, _ := g.detectProtocol("")
+	return protocol != "" || webSocketUpgrade.Match(input)
+}
 
 // recordFailedTLS records the error that ended a connection, if it is a refused TLS handshake.
+// It ignores a client at the wrong port, because TLS would not help it.
 func (c *Conn) recordFailedTLS(err error) {
 	refused, ok := errors.AsType[*certs.HandshakeError](err)
 	switch {
-	case !ok:
+	case !ok || c.wrongPort.Load():
 		return
 	case errors.Is(refused, certs.ErrRejectedByClient):
 		c.RecordFailedHandshake(health.SettingClientTrust, refused.Error())
-	case refused.Plaintext == nil || clientGreeting.Match(refused.Plaintext): // excludes the probes of load balancers
+	case refused.Plaintext == nil || isClientGreeting(refused.Plaintext): // excludes the probes of load balancers
 		c.RecordFailedHandshake(health.SettingTLS, refused.Error())
 	}
 }

@@ -38,6 +38,8 @@ type Server struct {
 	clientLog clientLog
 
 	httpRejectionLog auth.LogLimiter
+	tlsRejectionLog  auth.LogLimiter
+	wrongPortLog     auth.LogLimiter
 
 	mu struct {
 		sync.Mutex

@@ -78,7 +78,7 @@ func (c *Conn) rejectHTTPRequest(first []byte, refusal *stompws.Refusal) {
 		attrs = append(attrs, "remote", c.Host, "reason", refusal.Reason)
 		c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", attrs...)
 	}
-	if clientGreeting.Match(first) {
+	if webSocketUpgrade.Match(first) {
 		c.RecordFailedHandshake(health.SettingOrigins, refusal.Reason)
 	}
 	c.writeRaw(refusal.Response())

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/limit"
 	"baton/node/health"
 	"baton/node/internal/panics"
+	"baton/node/listener"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
 )
@@ -50,6 +51,9 @@ func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c.dec.SetLimiter(c.BodyMemory(c.peekSend))
 	return c
 }
+
+// ID implements [connector.Protocol].
+func (p *Protocol) ID() listener.ID { return listener.STOMP }
 
 // RejectionFrame implements [connector.Protocol].
 func (p *Protocol) RejectionFrame(reason string) []byte {
