@@ -31,7 +31,7 @@ type Fault struct {
 // which of the optional fields are set. A symptom contains no message content.
 type Symptom struct {
 	Kind  string    `json:"kind"`           // a health.Kind
-	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name, transaction ID or client name
+	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name, transaction ID, client name or setting
 	Since time.Time `json:"since"`
 
 	Client string `json:"client,omitempty"` // name or address of the responsible client

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/internal/session"
 	"baton/node/broker/internal/xa"
 	"baton/node/broker/policy"
+	"baton/node/health"
 )
 
 // A Broker serves the clients of a leader. Create it with [New] after the epoch's first record is
@@ -82,6 +83,10 @@ func (b *Broker) Stats() Stats {
 	b.core.ReadStats(&stats)
 	return stats
 }
+
+// Counts returns the counts that the limits on queues, durable subscriptions and consumers check. The first call
+// may read the names of all stored queues. Later calls take constant time.
+func (b *Broker) Counts() []health.Count { return b.hub.Counts() }
 
 // Limits returns the broker's limits, with their defaults applied.
 func (b *Broker) Limits() Limits { return b.hub.Config.Limits }

@@ -66,6 +66,7 @@ func TestEveryPathRespectsTheQueueLimit(t *testing.T) {
 			err := create(t, b, c)
 			require.ErrorIs(t, err, broker.ErrFull)
 			require.ErrorContains(t, err, "--max-queues")
+			require.ErrorContains(t, err, "inactive-timeout")
 			require.Len(t, b.Admin().Snapshot(), 2)
 			c.publish(t, "a", 2, 2)
 			require.Equal(t, 2, log.Depth("a"))

@@ -91,6 +91,7 @@ func TestConsumerLimit(t *testing.T) {
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: pattern("q.*"), Prefetch: 1})
 	require.ErrorIs(t, err, broker.ErrDestination)
 	require.ErrorContains(t, err, "too many consumers (6, limit 5)")
+	require.ErrorContains(t, err, "baton client list")
 	c.listen(t, broker.SubscribeOptions{From: pattern("*.1"), Prefetch: 1})
 
 	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
@@ -99,6 +100,7 @@ func TestConsumerLimit(t *testing.T) {
 	c.sess.Unsubscribe(sub)
 	_, err = c.sess.Subscribe(broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 	require.ErrorContains(t, err, "the maximum of 1 durable subscriptions")
+	require.ErrorContains(t, err, "offline-timeout to delete them and their messages")
 	require.NoError(t, c.sess.Durables.Delete("a"))
 	c.listen(t, broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 }

@@ -54,6 +54,10 @@ func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 		p.Command = command("client list")
 		p.Remedy = "Look for a client that leaks connections, or raise " + symptom.Setting + "."
 	}
+	if refusedByCount(symptom) {
+		p.Remedy = countLimits[symptom.Setting].remedy
+		p.Command = command(countLimits[symptom.Setting].verb)
+	}
 	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(symptom.Rate), prefixed(" from ", symptom.Client), why))
 }
 

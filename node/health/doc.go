@@ -36,6 +36,8 @@
 //     [ClientLog]. The log groups refusals by operation and setting, so that many clients with one cause
 //     are one problem. It keeps 16 clients per group, and 1,000 hosts for churn. Refusals degrade the
 //     cluster. Errors that a failover causes are not recorded.
+//   - Limits: each sample reads the counters that the limits on queues, durable subscriptions, connections
+//     and consumers check. A count near its limit does not degrade the cluster. Refusals replace that entry.
 //   - Backlogs: a backlog grows steadily if new peaks of its depth are frequent compared with the time
 //     that they span. This rule needs no series of samples, and it ignores bursts that drain.
 //   - Expiry: some expiry is routine, so a queue with consumers has a problem only if more messages expire

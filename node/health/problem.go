@@ -35,6 +35,7 @@ const (
 	PeerUnreachable    Kind = "peer-unreachable"
 	DiskFilling        Kind = "disk-filling"
 	ClientsRefused     Kind = "clients-refused"
+	LimitNear          Kind = "limit-near"
 	ConnectionChurn    Kind = "connection-churn"
 	BacklogGrowing     Kind = "backlog-growing"
 	QueueFull          Kind = "queue-full"
@@ -84,6 +85,7 @@ var Kinds = []Kind{
 	DeadLettersWaiting,
 	SchedulesWaiting,
 	ClientsRefused,
+	LimitNear,
 	ConsumerStalled,
 	MessagesExpiring,
 	DeadLettering,
@@ -157,7 +159,7 @@ type Problem struct {
 	Client  string `json:"client,omitempty"`  // responsible client, as accepted by baton client disconnect
 	Remote  string `json:"remote,omitempty"`  // address of that client's connection
 	Origin  string `json:"origin,omitempty"`  // queue from which most dead letters come
-	Setting string `json:"setting,omitempty"` // setting that causes refusals
+	Setting string `json:"setting,omitempty"` // setting that causes refusals, or whose limit is near
 
 	// Degrades is true if the cluster does not count as healthy while it has this problem.
 	Degrades bool `json:"degrades"`

@@ -70,6 +70,7 @@ var workloadKinds = map[Kind]struct {
 	TopicDropping:      {OnTopic, "dropping messages", ""},
 	OldTransaction:     {OnTransaction, "prepared", ""},
 	ClientsRefused:     {OnClient, "refused", ""},
+	LimitNear:          {OnCluster, "near the limit", ""},
 	ConnectionChurn:    {OnClient, "connection churn", ""},
 }
 
@@ -84,6 +85,8 @@ func (f *finder) checkWorkload(leader *adminapi.Status) {
 			f.addRefusals(symptom, age)
 		case kind == ConnectionChurn:
 			f.addChurn(symptom, age)
+		case kind == LimitNear:
+			f.addLimitNear(symptom, age)
 		case isWorkloadKind:
 			f.addSymptom(symptom, age)
 		}

@@ -42,6 +42,8 @@ type Workload struct {
 	Waiting []adminapi.Symptom
 	// Clients is the result of [ClientLog.Symptoms].
 	Clients []adminapi.Symptom
+	// Counts holds the counts that have a limit for the whole cluster.
+	Counts []Count
 }
 
 // Findings is the result of [WorkloadTracker.Observe].
@@ -156,6 +158,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	symptoms = t.appendWaitingSchedules(symptoms, w.Waiting)
 	symptoms = t.appendWaitingDeadLetters(symptoms, w.Queues, &findings)
 	symptoms = t.appendOldTransactions(symptoms, w)
+	symptoms = t.appendNearLimits(symptoms, w)
 
 	// Expiry and growth come last, because they count only if no other symptom explains them.
 	for _, symptom := range symptoms {

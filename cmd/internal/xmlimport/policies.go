@@ -137,7 +137,7 @@ var policyBeans = []Entry{
 		).unless("0"),
 		unsupported(
 			"maxDestinations",
-			"Baton does not limit the number of destinations. "+
+			"Baton has no limit per policy entry. max-queues limits the number of all queues. "+
 				"Restrict the names with permissions, and remove unused queues with inactive-timeout.",
 		).unless("-1"),
 		unsupported(

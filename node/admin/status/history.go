@@ -70,6 +70,7 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 		workload := b.Admin().Workload()
 		workload.Queues = cache.readQueues(&c.cfg, b)
 		workload.Clients = server.Symptoms()
+		workload.Counts = append(b.Counts(), server.ConnectionCount())
 		found := &workloadFindings{Findings: tracker.Observe(time.Now(), workload), broker: b}
 		concernsClient := slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" })
 		if concernsClient {

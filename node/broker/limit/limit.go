@@ -12,6 +12,8 @@ const Disks = "the disk space"
 type Error struct {
 	Setting string // flag or policy key, such as "--max-body" or "limits.messages"; or Fixed or Disks
 	Err     error
+	// Remedy is a clause that says what an operator should do. It may be empty.
+	Remedy string
 	// Temporary is true if the same request can succeed later, because other requests use up the limit.
 	Temporary bool
 }
@@ -21,11 +23,24 @@ func Errorf(setting, format string, args ...any) error {
 	return &Error{Setting: setting, Err: fmt.Errorf(format, args...)}
 }
 
+// WithRemedy is like [Errorf], and also sets Error.Remedy.
+func WithRemedy(setting, remedy, format string, args ...any) error {
+	return &Error{Setting: setting, Err: fmt.Errorf(format, args...), Remedy: remedy}
+}
+
+// Reason returns the cause and the remedy, without the setting.
+func (e *Error) Reason() string {
+	if e.Remedy == "" {
+		return e.Err.Error()
+	}
+	return e.Err.Error() + "; " + e.Remedy
+}
+
 func (e *Error) Error() string {
 	if e.Setting == Fixed {
-		return e.Err.Error() + "; this limit is not configurable"
+		return e.Reason() + "; this limit is not configurable"
 	}
-	return e.Err.Error() + "; the limit is set by " + e.Setting
+	return e.Reason() + "; the limit is set by " + e.Setting
 }
 
 func (e *Error) Unwrap() error { return e.Err }

@@ -52,6 +52,14 @@ func (s *Server) Symptoms() []adminapi.Symptom {
 	return list
 }
 
+// ConnectionCount returns the count that Limits.MaxConnections limits. It includes the connections that have
+// not logged in.
+func (s *Server) ConnectionCount() health.Count {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return health.Count{Setting: health.SettingConnections, Used: len(s.mu.conns), Limit: s.cfg.MaxConnections}
+}
+
 // describeLargestClient returns a clause that names the client with the most connections. It returns
 // "" if no client has several.
 func (s *Server) describeLargestClient() string {

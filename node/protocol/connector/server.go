@@ -212,7 +212,8 @@ func (s *Server) makeRoomFor(host string) error {
 		if s.evictUnauthenticated(anyHost) {
 			return nil
 		}
-		return limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
+		return limit.WithRemedy("--max-connections", `find the client that leaks connections with "baton client list"`,
+			"too many connections (limit %d)", s.cfg.MaxConnections)
 	}
 	return nil
 }

@@ -92,10 +92,17 @@ func (q *Queues) refusal(name string, exists bool) error {
 	if exists {
 		what = "add a priority to the queue"
 	}
-	return limit.Errorf("--max-queues",
-		"%w: cannot %s %.100q: too many queues (%d, limit %d; further priorities and long names count extra); "+
-			"remove unused ones with \"baton queue delete\"",
+	return limit.WithRemedy("--max-queues",
+		`remove unused ones with "baton queue delete", and set inactive-timeout to remove them automatically`,
+		"%w: cannot %s %.100q: too many queues (%d, limit %d; further priorities and long names count extra)",
 		brokererr.ErrFull, what, destination.Label(name), q.used, q.max)
+}
+
+// Used returns the count that Reserve compares with the limit.
+func (q *Queues) Used() int {
+	q.mu.RLock()
+	defer q.mu.RUnlock()
+	return q.used
 }
 
 // IsStored reports whether a priority of a queue is stored.

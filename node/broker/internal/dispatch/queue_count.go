@@ -30,7 +30,7 @@ func newQueueCount(h *Hub) *queueCount {
 	}
 }
 
-// countStored counts the queues of earlier terms. It runs before the first reservation, so that the start
+// countStored counts the queues of earlier terms. It runs before the first use of the count, so that the start
 // of a leader does not wait for it.
 func (l *queueCount) countStored() {
 	snapshot := l.hub.Store.Index().SnapshotQueues()
@@ -43,6 +43,12 @@ func (l *queueCount) countStored() {
 			return exists
 		})
 	}
+}
+
+// used returns the count that the limit checks, including the queues of earlier terms.
+func (l *queueCount) used() int {
+	l.countStoredOnce.Do(l.countStored)
+	return l.Used()
 }
 
 // A QueueClaim holds reservations for queues that may not exist yet. It is a proposal.Resource.

@@ -233,7 +233,8 @@ func (p *Peer) checkConsumerLimit(o *SubscribeOptions) error {
 		}
 	}
 	if usage > maximum {
-		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)%s", brokererr.ErrDestination, usage, maximum, scope)
+		return limit.WithRemedy("--max-consumers", `find the client that leaks consumers with "baton client list"`,
+			"%w: too many consumers (%d, limit %d)%s", brokererr.ErrDestination, usage, maximum, scope)
 	}
 	return nil
 }

@@ -306,14 +306,15 @@ func (ds *Table) checkRoom(want *record.Subscribe, replaced *subscription, used 
 	if replaced != nil {
 		added -= weightOf(replaced.Destination)
 	}
+	const remedy = `remove unused subscriptions with "baton subscription delete", ` +
+		"and set offline-timeout to delete them and their messages automatically"
 	free := ds.cfg.Max - used
 	if added > 0 && free <= 0 {
-		return limit.Errorf("--max-durable-subscriptions",
-			"%w: the cluster already has the maximum of %d durable subscriptions; "+
-				"remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, used)
+		return limit.WithRemedy("--max-durable-subscriptions", remedy,
+			"%w: the cluster already has the maximum of %d durable subscriptions", brokererr.ErrDestination, used)
 	}
 	if added > 0 && added > free {
-		return limit.Errorf("--max-durable-subscriptions",
+		return limit.WithRemedy("--max-durable-subscriptions", "or "+remedy,
 			"%w: the cluster has room for %d more durable subscriptions, and the topic names of this one count as %d; "+
 				"use fewer topics or levels", brokererr.ErrDestination, free, added)
 	}

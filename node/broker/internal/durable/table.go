@@ -353,6 +353,13 @@ func (ds *Table) replaceLocked(id key, sub *subscription) (old *subscription) {
 	return old
 }
 
+// Used returns the count that Config.Max limits.
+func (ds *Table) Used() int {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	return ds.weight
+}
+
 // QueueOf returns the name of a subscription's queue, or "" if the subscription does not exist. A
 // consumer group has an empty client ID.
 func (ds *Table) QueueOf(client, name string) string {

@@ -1,0 +1,131 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+// Values of [Count.Setting].
+const (
+	SettingQueues      = "--max-queues"
+	SettingDurables    = "--max-durable-subscriptions"
+	SettingConnections = "--max-connections"
+	SettingConsumers   = "--max-consumers"
+)
+
+// Count is the value of the counter that a limit checks.
+type Count struct {
+	Setting string
+	Used    int // can exceed Limit, because a leader serves everything that is stored
+	Limit   int // 0 or less means no limit
+}
+
+// isNear reports whether the count has reached 80% of its limit. For the limits 2 to 4, the threshold is one
+// below the limit.
+func (c Count) isNear() bool {
+	threshold := c.Limit - max(c.Limit/5, 1)
+	return c.Limit > 0 && c.Used > 0 && c.Used >= threshold
+}
+
+const firstRuleAdvice = "Only the first matching rule applies, so put this rule last, or add the key to the rule that matches. "
+
+// countLimits describes the limits on counts by setting.
+var countLimits = map[string]struct {
+	label  string // what is counted, as a plural noun
+	extra  string // why the count can exceed the number of those objects; may be empty
+	remedy string
+	verb   string // command that lists the objects
+}{
+	SettingQueues: {
+		label: "queues",
+		extra: "further priorities and long names count extra",
+		remedy: "Set inactive-timeout in every node's configuration file, then run baton cluster restart. " +
+			"Example: destinations: [{match: /queue/>, inactive-timeout: 1m}]. " + firstRuleAdvice +
+			"The timeout keeps queues with messages, consumers or JMS producers, paused or declared queues, and those of subscriptions. " +
+			"With like: activemq, it also removes idle consumer groups, which then miss messages. " +
+			"To make room at once, use baton queue delete. If all queues are needed, raise --max-queues.",
+		verb: "queue list",
+	},
+	SettingDurables: {
+		label: "subscriptions",
+		extra: "consumer groups count too, and topic names with many levels count extra",
+		remedy: "Set offline-timeout in every node's configuration file, then run baton cluster restart. " +
+			"It deletes offline durable subscriptions with their messages, but no consumer groups. " +
+			"Example: destinations: [{match: /topic/>, offline-timeout: 72h}]. " + firstRuleAdvice +
+			"To make room at once, use baton subscription delete. If all are needed, raise --max-durable-subscriptions.",
+		verb: "subscription list",
+	},
+	SettingConnections: {
+		label: "connections",
+		remedy: "Find the client that leaks connections with baton client list, and correct it. " +
+			"If all are needed, raise --max-connections on every node, then run baton cluster restart.",
+		verb: "client list",
+	},
+	SettingConsumers: {
+		label: "consumers",
+		extra: "a wildcard consumer counts once per queue, and cannot use the last tenth",
+		remedy: "Find the client that leaks consumers or has wide wildcards with baton client list, and correct it. " +
+			"If all are needed, raise --max-consumers on every node, then run baton cluster restart.",
+		verb: "client list",
+	},
+}
+
+// refusedByCount reports whether a symptom describes the refusals of one of countLimits.
+func refusedByCount(symptom adminapi.Symptom) bool {
+	if Kind(symptom.Kind) != ClientsRefused {
+		return false
+	}
+	if symptom.Setting == SettingConnections { // this setting also limits the sends that wait for space
+		return Operation(symptom.Operation) == Connections
+	}
+	_, isCountLimit := countLimits[symptom.Setting]
+	return isCountLimit
+}
+
+// appendNearLimits appends a symptom for each count that is near its limit, unless the refusals of that
+// limit are a symptom already.
+func (t *WorkloadTracker) appendNearLimits(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
+	for _, count := range w.Counts {
+		if !count.isNear() {
+			continue
+		}
+		since := t.trackCondition(LimitNear, count.Setting, 0).since
+		refuses := slices.ContainsFunc(w.Clients, func(x adminapi.Symptom) bool {
+			return x.Setting == count.Setting && refusedByCount(x)
+		})
+		if refuses {
+			continue
+		}
+		symptoms = append(symptoms, adminapi.Symptom{
+			Kind:    string(LimitNear),
+			Name:    count.Setting,
+			Since:   since,
+			Details: fmt.Sprintf("%d of %d", count.Used, count.Limit),
+		})
+	}
+	return symptoms
+}
+
+// addLimitNear reports a count that is near its limit. It does not degrade the cluster, because all clients
+// are served.
+func (f *finder) addLimitNear(symptom adminapi.Symptom, age time.Duration) {
+	setting := symptom.Name
+	info, known := countLimits[setting]
+	if !known { // the leader has a newer version
+		return
+	}
+	p := Problem{
+		Kind:    LimitNear,
+		Object:  OnCluster,
+		Label:   info.label,
+		Setting: setting,
+		Remedy:  info.remedy,
+		Command: command(info.verb),
+		id:      setting,
+	}
+	detail := ": " + symptom.Details + " (" + setting + ")" + prefixed("; ", info.extra)
+	f.add(p, age, workloadKinds[LimitNear].state, detail)
+}
