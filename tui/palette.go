@@ -8,6 +8,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/broker/destination"
+	"baton/node/pkg/escape"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -84,6 +85,11 @@ func namedObjectEntries(ctx *page.Context, s page.Screen, view, query string) []
 	if !ok {
 		return nil
 	}
+	namesQueue := s.Name == page.QueueScreen && view != "transaction" && view != "xa"
+	queue, err := destination.ParseQueue(escape.ParseName(name))
+	if namesQueue && err == nil {
+		name = escape.Name(queue)
+	}
 	link := page.Link{Screen: s.Name, View: view, Item: name}
 	return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, s.Name+" screen", link)}
 }
@@ -105,17 +111,20 @@ func parseObjectQuery(query, noun string, screenNouns []string) (name string, ok
 
 // destinationEntry returns the entry for a query that names one queue or topic with a prefix.
 func destinationEntry(ctx *page.Context, query string) (entry dialog.Entry, ok bool) {
-	list, err := destination.ParseInput(query)
+	text := escape.ParseName(query)
+	list, err := destination.ParseInput(text)
 	if err != nil || len(list) > 1 {
 		return entry, false
 	}
 	d := list[0]
-	hasPrefix := !strings.HasPrefix(strings.TrimSpace(query), d.Name)
+	hasPrefix := strings.TrimSpace(text) != strings.TrimSpace(d.Name)
 	switch {
 	case d.Kind == destination.Topic:
-		return linkEntry(ctx, dialog.ObjectEntry, query, "topic", page.Link{Screen: page.TopicsScreen, Item: d.String()}), true
+		link := page.Link{Screen: page.TopicsScreen, Item: escape.Name(d.String())}
+		return linkEntry(ctx, dialog.ObjectEntry, query, "topic", link), true
 	case d.Kind == destination.Queue && hasPrefix:
-		return linkEntry(ctx, dialog.ObjectEntry, query, "queue", page.Link{Screen: page.QueueScreen, Item: d.Name}), true
+		link := page.Link{Screen: page.QueueScreen, Item: escape.Name(d.Name)}
+		return linkEntry(ctx, dialog.ObjectEntry, query, "queue", link), true
 	}
 	return entry, false
 }
@@ -135,9 +144,9 @@ func objectEntries(ctx *page.Context, query string) (entries []dialog.Entry) {
 		entries = append(entries, linkEntry(ctx, dialog.ObjectEntry, n.ID, "node, "+n.StateText(), page.NodeLink(n.ID)))
 	}
 	for i := range s.Queues {
-		name := s.Queues[i].Name
-		link := page.Link{Screen: page.QueueScreen, Item: name}
-		entries = append(entries, linkEntry(ctx, dialog.ObjectEntry, name, "queue", link))
+		q := &s.Queues[i]
+		link := page.Link{Screen: page.QueueScreen, Item: q.Name}
+		entries = append(entries, linkEntry(ctx, dialog.ObjectEntry, q.Label(), "queue", link))
 	}
 	return entries
 }

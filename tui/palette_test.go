@@ -84,6 +84,27 @@ func TestPaletteOpensObjects(t *testing.T) {
 	require.Contains(t, m.View(), "nonsense: no view, queue, node or action has this name")
 }
 
+func TestConsoleShowsNamesThatCommandsReadAsTheSameQueue(t *testing.T) {
+	for name, label := range map[string]string{
+		"/queue/jobs":  "/queue//queue/jobs",
+		"/":            "/queue//",
+		"queue://jobs": "/queue/queue://jobs",
+		"-jobs":        "/queue/-jobs",
+		`/a\u202e`:     `/queue//a\u202e`,
+	} {
+		snap := tuitest.MustState("healthy")
+		snap.Queues[0].Name = name
+		clip := &clipboard{}
+		m := startModel(Config{Queues: &pagetest.Queues{}, Theme: plain(), Clipboard: clip}, snap, 80, 24)
+		for _, query := range []string{label, "queue " + label} {
+			require.False(t, enterCommand(t, m, query))
+			require.Contains(t, m.View(), "─ "+label+" ─")
+			settle(t, m, "6", "y")
+			require.Equal(t, label, clip.text(t))
+		}
+	}
+}
+
 func TestResolveTransaction(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Queues: queues, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)

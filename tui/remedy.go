@@ -45,7 +45,7 @@ func (r *router) renderRemedy(h int) []string {
 	}
 	t := ctx.Theme
 	w := ctx.W - 4 // width inside the padded box
-	label := component.CutMiddle(r.problem.Label, w/2, t.Glyphs.Ellipsis)
+	label := component.CutMiddle(r.problem.DisplayLabel(), w/2, t.Glyphs.Ellipsis)
 	p := r.openProblem()
 	if p == nil {
 		return renderResolved(t, label, ctx.W)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"baton/node/broker/destination"
 )
 
 // Halt describes a committed batch that a node cannot apply. The node stops applying at that batch.
@@ -39,7 +41,7 @@ func (r HaltRecord) String() string {
 		out += " of message " + r.ID
 	}
 	if r.Queue != "" {
-		out += fmt.Sprintf(" in queue %q", r.Queue)
+		out += " in queue " + destination.QuoteQueue(r.Queue)
 	}
 	return out
 }

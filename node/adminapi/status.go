@@ -657,5 +657,6 @@ func (q Queue) AlarmText() string {
 // WaitsForSelector reports whether a selector may be the reason why messages are not delivered.
 func (q Queue) WaitsForSelector() bool { return q.Waiting != "" && q.Selectors != nil }
 
-// Label returns the queue's name for display and for metrics. It is escaped with [escape.Name].
+// Label returns the queue's name for metrics. It is escaped with [escape.Name]. Commands can read it as another
+// queue, so use destination.DisplayQueue for display.
 func (q Queue) Label() string { return escape.Name(q.Name) }

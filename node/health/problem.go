@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 	"baton/repl/election"
@@ -172,6 +173,14 @@ type Problem struct {
 	explains []Kind
 	// nodes lists the affected nodes other than Name. The problem is a consequence if all have a cause.
 	nodes []string
+}
+
+// DisplayLabel returns the label for text output. For a queue, it is the name that commands read as that queue.
+func (p *Problem) DisplayLabel() string {
+	if p.Object == OnQueue && p.Name != "" {
+		return destination.DisplayQueue(p.Name)
+	}
+	return p.Label
 }
 
 // Same reports whether two evaluations describe the same problem of the same object.

@@ -7,7 +7,6 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
-	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
 
@@ -148,7 +147,7 @@ func symptomProblem(symptom adminapi.Symptom) Problem {
 	switch p.Kind {
 	case QueueAlarm:
 		p.Degrades = true
-		p.reason = "queue " + escape.Name(symptom.Name) + " " + symptom.Details
+		p.reason = "queue " + destination.DisplayQueue(symptom.Name) + " " + symptom.Details
 	case SchedulesWaiting:
 		p.Name = ""
 		p.Label = "schedules"
@@ -197,7 +196,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		}
 		detail += "; the store is full"
 	case SchedulesWaiting:
-		detail = ": " + escape.Name(symptom.Name)
+		detail = ": " + destination.Display(symptom.Name)
 		if symptom.Others > 0 {
 			detail += " and " + textfmt.Count(symptom.Others, "other destination")
 		}
@@ -218,7 +217,7 @@ func describeDeadLettering(symptom adminapi.Symptom) string {
 	if symptom.Origin == "" { // the queue has no dead-letter queue
 		return "discarding messages"
 	}
-	state := "dead letters from " + escape.Name(symptom.Origin)
+	state := "dead letters from " + destination.DisplayQueue(symptom.Origin)
 	if symptom.Others > 0 {
 		state += " and " + textfmt.Count(symptom.Others, "other queue")
 	}

@@ -12,6 +12,7 @@ import (
 	"baton/demo/trace"
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/broker/destination"
 	"baton/node/listener"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
@@ -57,7 +58,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 		return "", err
 	}
 	id, err := c.Publish(ctx, escape.ParseName(queue), adminapi.Publish{Text: text})
-	s.logResult(err, fmt.Sprintf("publish %s to %s", textfmt.Count(len(text), "byte"), queue))
+	s.logResult(err, fmt.Sprintf("publish %s to %s", textfmt.Count(len(text), "byte"), QueueLabel(queue)))
 	return component.Clean(id), err
 }
 
@@ -95,7 +96,7 @@ func (s *Source) Pause(ctx context.Context, queue string, paused bool) error {
 	if paused {
 		verb = "pause "
 	}
-	s.logQueueAction(err, verb+queue)
+	s.logQueueAction(err, verb+QueueLabel(queue))
 	return err
 }
 
@@ -106,6 +107,12 @@ func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Conn
 		return nil, err
 	}
 	list, err := c.Connections(ctx, escape.ParseName(queue))
+	for _, connection := range list {
+		for i := range connection.Consumers {
+			consumer := &connection.Consumers[i]
+			consumer.Destination = destination.Display(consumer.Destination)
+		}
+	}
 	return Sanitized(list), err
 }
 
@@ -135,7 +142,7 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	} else {
 		progress, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
 	}
-	s.logQueueAction(err, fmt.Sprintf("purge %s: %s", queue, textfmt.Count(progress.Done, "message")))
+	s.logQueueAction(err, fmt.Sprintf("purge %s: %s", QueueLabel(queue), textfmt.Count(progress.Done, "message")))
 	return progress, err
 }
 
@@ -148,7 +155,7 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	to := cmp.Or(m.To, "their original queues")
 	m.To = escape.ParseName(m.To)
 	progress, err := c.MoveMessages(ctx, escape.ParseName(queue), m, nil)
-	s.logQueueAction(err, fmt.Sprintf("move %s from %s to %s", textfmt.Count(progress.Done, "message"), queue, to))
+	s.logQueueAction(err, fmt.Sprintf("move %s from %s to %s", textfmt.Count(progress.Done, "message"), QueueLabel(queue), to))
 	return progress, err
 }
 
@@ -162,7 +169,8 @@ func (s *Source) Schedules(ctx context.Context, request adminapi.ListSchedules) 
 	page, err := c.Schedules(ctx, request)
 	for i := range page.Schedules {
 		schedule := &page.Schedules[i]
-		sanitizeStrings(&schedule.ID, &schedule.Destination, &schedule.Cron, &schedule.Zone)
+		schedule.Destination = destination.Display(schedule.Destination)
+		sanitizeStrings(&schedule.ID, &schedule.Cron, &schedule.Zone)
 	}
 	return page, err
 }

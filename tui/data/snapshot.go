@@ -37,6 +37,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/broker/destination"
 	"baton/node/health"
 	"baton/node/pkg/escape"
 	"baton/repl/election"
@@ -177,8 +178,12 @@ type QueueRow struct {
 // are then a recent measurement, and not always the last one. See [Steady].
 func (q *QueueRow) InTransit() bool { return q.Consumers > 0 && InTransit(q.OutRate, q.OldestMS) }
 
-// Label returns the queue's name for display. The name in a snapshot is already escaped.
-func (q *QueueRow) Label() string { return escape.Text(q.Name) }
+// Label returns the queue's name for display; see [QueueLabel].
+func (q *QueueRow) Label() string { return QueueLabel(q.Name) }
+
+// QueueLabel converts a queue name from a snapshot to the text that commands read as the same queue. Use
+// the result to display or copy a name, but not to look up a queue or to call an operation.
+func QueueLabel(name string) string { return destination.DisplayQueue(escape.ParseName(name)) }
 
 // Ledger counts the messages of the load generator by outcome.
 type Ledger struct {

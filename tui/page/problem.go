@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"baton/node/broker/destination"
 	"baton/node/health"
 	"baton/node/pkg/escape"
 	"baton/tui/style"
@@ -28,7 +29,7 @@ func (c *Context) ProblemLink(p *health.Problem) Link {
 	case p.Kind == health.DeadLettering && p.Origin != "":
 		l.Screen = QueueScreen
 		l.View = "dlq"
-		l.Group = escape.Name(p.Origin)
+		l.Group = escape.Name(destination.FormatQueue(p.Origin))
 	case p.Kind == health.FollowerLagging:
 		l.Screen = "replication"
 	case p.Kind == health.RepeatedElections:

@@ -16,6 +16,8 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/pkg/escape"
 )
 
 // AuditListCommand returns the command "audit list".
@@ -125,12 +127,19 @@ func readAuditLogs(ctx context.Context, target cli.Target, nodes []cli.Node) ([]
 	return lists, errs
 }
 
+// queueActions lists the audited actions whose details start with a queue.
+var queueActions = []string{"publish", "purge", "move", "pause", "resume", "delete queue"}
+
 // auditRow formats one audit entry as a table row. It escapes client-supplied text.
 func auditRow(entry adminapi.AuditEntry) string {
 	messages := "-"
 	if entry.Messages != nil {
 		messages = strconv.FormatUint(*entry.Messages, 10)
 	}
+	details := escape.Name(entry.Details)
+	if slices.Contains(queueActions, entry.Action) {
+		details = destination.Display(entry.Details)
+	}
 	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
-		entry.At.Local().Format(time.DateTime), entry.Node, entry.User, entry.Remote, entry.Action, entry.Details, messages, entry.Outcome)
+		entry.At.Local().Format(time.DateTime), entry.Node, entry.User, entry.Remote, entry.Action, details, messages, entry.Outcome)
 }

@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/textfmt"
 )
 
@@ -116,7 +117,7 @@ func printHalt(w io.Writer, status adminapi.Status) error {
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range halt.Contents {
-		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Size, cmp.Or(r.Error, r.Details))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", r.Type, destination.QuoteQueue(r.Queue), r.ID, r.Size, cmp.Or(r.Error, r.Details))
 	}
 	if more := halt.Records - len(halt.Contents); more > 0 {
 		fmt.Fprintf(t, "and %d more\n", more)

@@ -22,7 +22,7 @@ const maxLabelColumn = 16
 func printProblems(w io.Writer, width int, list []health.Problem) error {
 	labelWidth := 0
 	for _, p := range list {
-		labelWidth = max(labelWidth, min(component.Width(p.Label), maxLabelColumn))
+		labelWidth = max(labelWidth, min(component.Width(p.DisplayLabel()), maxLabelColumn))
 	}
 	var out strings.Builder
 
@@ -31,7 +31,7 @@ func printProblems(w io.Writer, width int, list []health.Problem) error {
 		if i == 0 {
 			out.WriteString("\n")
 		}
-		label := component.Fill(p.Label, max(labelWidth, component.Width(p.Label)))
+		label := component.Fill(p.DisplayLabel(), max(labelWidth, component.Width(p.DisplayLabel())))
 		writeWrapped(&out, width, p.Severity.Label()+"  "+label+"  ", p.Cause)
 		if i == 0 || p.Remedy != list[i-1].Remedy {
 			writeWrapped(&out, width, indent, p.Remedy)
@@ -79,9 +79,10 @@ func addConnectionFlags(cmd *cobra.Command, list []health.Problem) {
 // flags precede a "--" separator that follows the command's name.
 func insertFlags(line string, target *cobra.Command, given []*pflag.Flag) string {
 	flags := ""
+	unquoted, _, _ := strings.Cut(line, "'") // a quoted name can contain the text of a flag
 	for _, f := range given {
 		accepted := target.Flags().Lookup(f.Name) != nil
-		present := strings.Contains(line, " --"+f.Name+" ")
+		present := strings.Contains(unquoted, " --"+f.Name+" ")
 		if accepted && !present {
 			flags += " " + formatFlag(f)
 		}

@@ -153,7 +153,7 @@ func storeStatsCommand() *cobra.Command {
 	return cli.AddOutputFlag(c)
 }
 
-// describeStoredQueue returns the name of a stored queue as in baton queue list. The log stores each
+// describeStoredQueue returns the name of a stored queue as in the admin API. The log stores each
 // priority separately, so the name includes a priority other than the default.
 func describeStoredQueue(stored string) string {
 	if _, priority := destination.SplitLevel(stored); priority != destination.PriorityNormal {
@@ -175,8 +175,8 @@ func printStats(w io.Writer, s inspect.Stats) {
 		fmt.Fprintf(w, "shared bodies: %v\n", s.SharedBodies)
 	}
 	for _, q := range s.Queues {
-		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n",
-			q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
+		fmt.Fprintf(w, "queue %s: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n",
+			destination.QuoteQueue(q.Name), q.Enqueued, q.Acked, q.Depth, q.Duplicates)
 	}
 	for _, sub := range s.Subscriptions {
 		fmt.Fprintf(w, "durable subscription %q of client %q to %q\n", sub.Name, sub.ClientID, sub.Destination)
@@ -200,6 +200,14 @@ func storeDumpCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found := &findings{out: cmd.ErrOrStderr()}
 			opts.JSON = cli.BeginJSONStream(cmd)
+			queue, err := destination.ParseQueue(escape.ParseName(opts.Queue))
+			if err == nil { // any other text is compared unchanged
+				opts.Queue = queue
+			}
+			if !opts.JSON { // the filter is compared with the printed name
+				opts.Queue = destination.FormatQueue(opts.Queue)
+				opts.QueueName = func(stored string) string { return destination.FormatQueue(describeStoredQueue(stored)) }
+			}
 			opts.Range = inspect.Range{From: record.Position(from), To: record.Position(to)}
 			return found.exitError(inspect.Dump(args[0], opts, cmd.OutOrStdout(), found.add))
 		},

@@ -12,6 +12,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/broker/destination"
 	"baton/node/pkg/bytesize"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
@@ -113,7 +114,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	w := bufio.NewWriter(out)
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
 	if letter := dlq.Describe(&m); letter.Kind != dlq.Unknown {
-		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(letter.Origin), escape.Text(letter.Reason))
+		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", destination.Display(letter.Origin), escape.Text(letter.Reason))
 	}
 	for _, h := range m.Headers {
 		if t, ok := h.Time(); ok {

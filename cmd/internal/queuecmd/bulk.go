@@ -8,6 +8,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
@@ -42,7 +43,7 @@ func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Reason)
 	}
 	if r.Deleted {
-		text += fmt.Sprintf(", queue %q deleted", r.Queue)
+		text += fmt.Sprintf(", queue %s deleted", destination.QuoteQueue(r.Queue))
 	}
 	return cli.Printf(cmd, r, "%s\n", text)
 }
@@ -70,7 +71,7 @@ func (r bulkResult) adviseOnUnacked(cmd *cobra.Command, admin *adminapi.Client) 
 		fmt.Fprintln(w, "Transactions hold these messages. Repeat this command after they have ended (see: baton transaction list).")
 		return
 	}
-	queue := queueArgument(r.Queue)
+	queue := destination.QueueArgument(r.Queue)
 	clients = slices.DeleteFunc(clients, func(c adminapi.Connection) bool { return c.Unacked == 0 })
 	fmt.Fprintln(w, "Consumers have prefetched these messages. To remove them, pause the queue and disconnect the consumers:")
 	fmt.Fprintf(w, "  baton queue pause %s\n", queue)

@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
@@ -64,7 +65,7 @@ func printGroups(w io.Writer, queue string, groups []*dlq.Group, now time.Time) 
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
 	for _, g := range groups {
-		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))
+		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(destination.Display(g.Origin), "-"), textfmt.Age(now, g.Last))
 		for _, line := range textfmt.Wrap(escape.Text(g.Reason), reasonWidth) {
 			fmt.Fprintf(t, "%s\t%s\n", cells, line)
 			cells = "\t\t\t" // a continuation line has only the reason
@@ -81,7 +82,7 @@ func printGroups(w io.Writer, queue string, groups []*dlq.Group, now time.Time) 
 	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n"+
 		"  baton queue browse %[3]s --group %[4]s\n"+
 		"  baton queue retry %[3]s --group %[4]s\n",
-		textfmt.Count(total, "message"), textfmt.Count(len(groups), "group"), queueArgument(queue), groups[0].ID)
+		textfmt.Count(total, "message"), textfmt.Count(len(groups), "group"), destination.QueueArgument(queue), groups[0].ID)
 	return err
 }
 
@@ -89,7 +90,7 @@ func printGroups(w io.Writer, queue string, groups []*dlq.Group, now time.Time) 
 func reasonColumnWidth(groups []*dlq.Group, tableWidth int) int {
 	originWidth := len("ORIGIN")
 	for _, g := range groups {
-		originWidth = max(originWidth, component.Width(escape.Name(g.Origin)))
+		originWidth = max(originWidth, component.Width(destination.Display(g.Origin)))
 	}
 	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
 	const minReasonWidth = 24
@@ -125,7 +126,8 @@ func addDeadLetterFlags(c *cobra.Command, filter *dlq.Filter) {
 }
 
 func noMatchError(queue string) error {
-	return fmt.Errorf("no dead letter in %q matches --group or --origin (see: baton queue dead-letters %s)", queue, queueArgument(queue))
+	return fmt.Errorf("no dead letter in %s matches --group or --origin (see: baton queue dead-letters %s)",
+		destination.QuoteQueue(queue), destination.QueueArgument(queue))
 }
 
 // selectGroups returns the groups that a move selects with the filter. It fails if there are none,
@@ -139,8 +141,8 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 	case len(groups) == 0:
 		return nil, noMatchError(queue)
 	case filter.Group != "" && len(groups) > 1:
-		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console",
-			len(groups), queue, filter.Group)
+		return nil, fmt.Errorf("%d groups in %s have the ID %s; add --origin, or select the group in the console",
+			len(groups), destination.QuoteQueue(queue), filter.Group)
 	case isRetry && !slices.ContainsFunc(groups, func(g *dlq.Group) bool { return g.CanRetry(queue) }):
 		return nil, fmt.Errorf("cannot retry these messages, because their origin is no other queue or subscription; " +
 			"use baton queue move --to")
@@ -160,7 +162,7 @@ func describeGroups(groups []*dlq.Group) string {
 	}
 	origin := textfmt.Count(len(origins), "durable subscription")
 	if len(origins) == 1 {
-		origin = cli.Quote(groups[0].Origin)
+		origin = destination.Quote(groups[0].Origin)
 	}
 	return fmt.Sprintf("Origin: %s. Reason: %s.", origin, escape.Text(reason))
 }

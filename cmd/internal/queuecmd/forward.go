@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
 	"baton/node/pkg/textfmt"
@@ -96,7 +97,8 @@ func forwardCommand() *cobra.Command {
 
 			describe := func() (cli.Effect, error) {
 				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.",
-					source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
+					destination.Display(source.Destination), hostsOf(from.uri),
+					destination.Display(target.Destination), hostsOf(uris...)), nil
 			}
 			proceed, err := cli.Confirm(cmd, describe)
 			if !proceed {
@@ -148,7 +150,8 @@ func reportForward(cmd *cobra.Command, source *shovel.STOMPSource, target *shove
 	}
 	outcome := errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
 	text := fmt.Sprintf("%d forwarded from %s to %s on %s",
-		result.Stored, source.Destination, target.Destination, textfmt.Count(len(target.Clients), "broker"))
+		result.Stored, destination.Display(source.Destination), destination.Display(target.Destination),
+		textfmt.Count(len(target.Clients), "broker"))
 	return printSummary(cmd, summary, outcome, text)
 }
 

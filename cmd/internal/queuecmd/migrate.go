@@ -18,7 +18,6 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
 
@@ -79,8 +78,8 @@ func migrateCommand() *cobra.Command {
 				if err := checkMigration(cmd, from.Endpoint, to.Endpoint); err != nil {
 					return cli.Effect{}, err
 				}
-				return cli.Effectf("This moves the messages of the queues that match %q from %s to %s.",
-					strings.Join(queues, ","), hostsOf(from.uri), hostsOf(to.uri)), nil
+				return cli.Effectf("This moves the messages of the queues that match %s from %s to %s.",
+					quoteQueues(queues), hostsOf(from.uri), hostsOf(to.uri)), nil
 			}
 			proceed, err := cli.Confirm(cmd, describe)
 			if !proceed {
@@ -234,6 +233,15 @@ func migrateQueues(args []string) (queues []string, err error) {
 	return queues, nil
 }
 
+// quoteQueues returns the names and patterns as one comma-separated list in double quotes.
+func quoteQueues(queues []string) string {
+	var parts []string
+	for _, queue := range queues {
+		parts = append(parts, destination.FormatQueue(queue))
+	}
+	return destination.Quote(strings.Join(parts, ","))
+}
+
 // warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This
 // is not an error, because a repeated migration finds empty queues.
 func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
@@ -244,9 +252,9 @@ func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result)
 			continue
 		}
 		if isPattern, _ := destination.CheckName(queue); isPattern {
-			warn(fmt.Sprintf("no queue that matches %s has messages at the source", queue))
+			warn(fmt.Sprintf("no queue that matches %s has messages at the source", destination.DisplayQueue(queue)))
 		} else {
-			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", queue))
+			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", destination.DisplayQueue(queue)))
 		}
 	}
 }
@@ -270,7 +278,7 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 func printMoved(out io.Writer, result shovel.Result) error {
 	w := textfmt.NewTable(out)
 	for _, name := range slices.Sorted(maps.Keys(result.ByQueue)) {
-		fmt.Fprintf(w, "%s\t%d\n", escape.Name(name), result.ByQueue[name])
+		fmt.Fprintf(w, "%s\t%d\n", destination.DisplayQueue(name), result.ByQueue[name])
 	}
 	fmt.Fprintf(w, "moved\t%d\n", result.Stored)
 	return w.Flush()

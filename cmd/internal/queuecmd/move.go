@@ -94,9 +94,9 @@ func runMove(cmd *cobra.Command, admin *adminapi.Client, queue string, move *adm
 		preview, err = runBulk(cmd, "checked", moveOperation(cmd.Context(), admin.Preview(), queue, *move, groups))
 		target := "back to their original queues"
 		if move.To != "" {
-			target = fmt.Sprintf("to %q", move.To)
+			target = "to " + destination.Quote(move.To)
 		}
-		effect = cli.Effectf("This moves %s from %q %s.", textfmt.Count(preview.Done, "message"), queue, target)
+		effect = cli.Effectf("This moves %s from %s %s.", textfmt.Count(preview.Done, "message"), destination.QuoteQueue(queue), target)
 		if hasFilter {
 			effect.Text += " " + describeGroups(groups)
 		}

@@ -1,8 +1,6 @@
 package queuecmd
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
@@ -46,15 +44,6 @@ func onQueue(
 		}
 		return do(cmd, admin, queue)
 	}
-}
-
-// queueArgument returns a queue name as an argument of a printed command. It reverses [parseQueue].
-func queueArgument(name string) string {
-	text := destination.FormatQueue(name)
-	if strings.HasPrefix(name, "-") { // the name would be read as a flag
-		text = destination.QueueNamed(name).String()
-	}
-	return escape.ShellQuote(escape.Name(text))
 }
 
 // A destinationRule returns the reason why a command cannot use a destination, or "" if it can.

@@ -9,6 +9,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/textfmt"
 )
 
@@ -28,7 +29,8 @@ that consumers have prefetched. The command then prints how to remove them.`,
 			result := bulkResult{Queue: queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				preview, err := purge(cmd, admin.Preview(), queue, refs, "checked")
-				effect := cli.Effectf("This permanently deletes %s from %q.", textfmt.Count(preview.Done, "message"), queue)
+				effect := cli.Effectf("This permanently deletes %s from %s.",
+					textfmt.Count(preview.Done, "message"), destination.QuoteQueue(queue))
 				return withRemainder(effect, preview), err
 			})
 			if !ok {
@@ -89,8 +91,8 @@ func deleteQueue(cmd *cobra.Command, admin *adminapi.Client, queue string) error
 		if exists {
 			preview, err = purge(cmd, admin.Preview(), queue, nil, "checked")
 		}
-		effect = cli.Effectf("This permanently deletes the queue %q with %s and %s.",
-			queue, textfmt.Count(preview.Done, "message"), textfmt.Count(scheduled, "scheduled message"))
+		effect = cli.Effectf("This permanently deletes the queue %s with %s and %s.",
+			destination.QuoteQueue(queue), textfmt.Count(preview.Done, "message"), textfmt.Count(scheduled, "scheduled message"))
 		return effect.WithMessageCount(preview.Done), err
 	})
 	if !ok {

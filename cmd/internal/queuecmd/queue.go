@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/textfmt"
 )
 
@@ -46,7 +47,7 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	}
 	i := slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Name == name })
 	if i < 0 {
-		err := fmt.Errorf("queue %q does not exist (see: baton queue list)", name)
+		err := fmt.Errorf("queue %s does not exist (see: baton queue list)", destination.QuoteQueue(name))
 		return adminapi.Queue{}, adminapi.WithCode(adminapi.CodeNoQueue, err)
 	}
 	return queues[i], nil
@@ -119,7 +120,7 @@ func (q queueInfo) print(w io.Writer) error {
 		headers = q.First.DescribeHeaders(selectorTexts)
 	}
 	rows := [][2]any{
-		{"Queue", q.Label()},
+		{"Queue", destination.DisplayQueue(q.Name)},
 		{"State", state},
 		{"Status", q.Status},
 		{"Depth", q.Depth},
@@ -208,7 +209,8 @@ func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
 			return err
 		}
 		pastTense := cmd.Name() + "d" // "paused" or "resumed"
-		return cli.Printf(cmd, map[string]any{"queue": queue, "paused": paused}, "queue %q %s\n", queue, pastTense)
+		result := map[string]any{"queue": queue, "paused": paused}
+		return cli.Printf(cmd, result, "queue %s %s\n", destination.QuoteQueue(queue), pastTense)
 	})
 	operator.AddFlags(c)
 	return c

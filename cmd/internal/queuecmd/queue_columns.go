@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/cmd/internal/cli"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
@@ -30,7 +31,7 @@ type queueColumn struct {
 var queueColumns = []queueColumn{
 	{
 		heading: "QUEUE",
-		cell:    func(q *scheduledQueue) any { return q.Label() },
+		cell:    func(q *scheduledQueue) any { return destination.DisplayQueue(q.Name) },
 		compare: func(a, b scheduledQueue) int { return cmp.Compare(a.Label(), b.Label()) },
 	},
 	{

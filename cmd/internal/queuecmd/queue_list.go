@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/textfmt"
 )
 
@@ -78,8 +79,9 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 // filterAndSort applies --match, --sort and --top to list. The value of --sort must be valid.
 func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
+	matches := func(name string) bool { return strings.Contains(strings.ToLower(name), want) }
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool {
-		return !strings.Contains(strings.ToLower(q.Label()), want)
+		return !matches(q.Label()) && !matches(destination.DisplayQueue(q.Name))
 	})
 	slices.SortStableFunc(list, queueOrder(l.sort))
 	if l.top > 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/export"
 	"baton/node/client/shovel"
@@ -86,7 +87,7 @@ func receiveMessages(cmd *cobra.Command, source *shovel.STOMPSource, opts shovel
 		result, err = runShovel(cmd, source, target, opts, "received")
 	}
 
-	fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
+	fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, destination.Display(source.Destination))
 	backlog := shovel.Backlog{Left: result.Backlog.Left} // omits the warnings about unchecked backlogs
 	return errors.Join(shovelOutcome(cmd, backlog, err), source.Loss())
 }

@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/health"
 	"baton/node/pkg/textfmt"
 )
@@ -95,7 +96,7 @@ func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.
 func printWaiting(w io.Writer, list []adminapi.Schedule) {
 	printed := map[string]bool{}
 	for _, s := range list {
-		line := cli.Row("Waiting for %s: %s", s.Destination, s.Waiting)
+		line := cli.Row("Waiting for %s: %s", destination.Display(s.Destination), s.Waiting)
 		if s.Waiting == "" || printed[line] {
 			continue
 		}
@@ -148,7 +149,7 @@ func scheduleRow(s adminapi.Schedule, now time.Time) string {
 	if s.Waiting != "" {
 		dueIn = "waiting"
 	}
-	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
+	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s", s.ID, cmp.Or(destination.Display(s.Destination), "?"), formatMillis(s.Next),
 		dueIn, s.Recurrence(), s.Skipped, s.BodySize, body)
 }
 

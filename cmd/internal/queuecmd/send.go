@@ -480,7 +480,7 @@ func (f *clientFlags) reportSend(cmd *cobra.Command, s *sender, err error) error
 		err = cli.Exit(cli.ExitUnreachable, adminapi.WithCode(adminapi.CodeTimeout, err))
 	}
 	result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
-	return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
+	return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), destination.Display(s.to)))
 }
 
 // explainStall returns the likely reason why a send was not confirmed.

@@ -8,6 +8,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
@@ -39,8 +40,10 @@ func subscriptionListCommand() *cobra.Command {
 // subscriptionRow formats one subscription as a table row. It quotes client-supplied text.
 func subscriptionRow(s adminapi.Subscription) string {
 	clientID := cli.Quote(s.ClientID)
+	name := cli.Quote(s.Name)
 	if s.ClientID == "" {
 		clientID = "-" // a virtual topic's consumer queue has no client ID
+		name = destination.QuoteQueue(s.Name)
 	}
 	selector := ""
 	if s.Selector != "" {
@@ -48,7 +51,7 @@ func subscriptionRow(s adminapi.Subscription) string {
 	}
 	owner := cmp.Or(escape.Name(s.Owner), "-")
 	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s\t%s",
-		clientID, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, owner, selector)
+		clientID, name, destination.Display(s.Destination), s.Depth, s.Consumers, owner, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/node/pkg/textfmt"
 )
 
@@ -95,7 +96,11 @@ func (c ClientImpact) Destinations() string {
 		if len(list) == 0 {
 			return
 		}
-		text := direction + strings.TrimPrefix(list[0], "/queue/")
+		name, isQueue := strings.CutPrefix(list[0], "/queue/")
+		if isQueue {
+			name = destination.FormatQueue(name)
+		}
+		text := direction + name
 		if len(list) > 1 {
 			text += fmt.Sprintf(" +%d", len(list)-1)
 		}

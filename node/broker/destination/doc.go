@@ -23,6 +23,9 @@
 //	temp-queue://NAME, temp-topic://NAME  a temporary destination of any connection
 //	durable:CLIENT:NAME                   a durable subscription
 //
+// The name of a queue can itself start with a prefix or a scheme. Print it with [DisplayQueue], so that
+// commands read it as the same queue.
+//
 // # Internal names
 //
 // The log stores only queues. Internal queue names start with a control character, which clients

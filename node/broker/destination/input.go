@@ -63,7 +63,11 @@ func ParseQueue(text string) (name string, err error) {
 // FormatQueue returns the text that [ParseQueue] reads as the queue with the given name. That is the name
 // itself, unless it needs the prefix /queue/. The result for "" is "".
 func FormatQueue(name string) string {
-	isAmbiguous := strings.HasPrefix(name, "/") || strings.HasPrefix(name, " ") || schemePattern.MatchString(name)
+	if QueueNamed(name).IsSubscription() { // a client ID that starts with "//" makes the label resemble a scheme
+		return name
+	}
+	hasScheme := strings.Contains(name, "://") && schemePattern.MatchString(name)
+	isAmbiguous := strings.HasPrefix(name, "/") || strings.HasPrefix(name, " ") || hasScheme
 	if isAmbiguous {
 		return prefixes[Queue] + name
 	}

@@ -392,7 +392,7 @@ func browsedBacklog(queue string, count int) []adminapi.Backlog {
 	if count == 0 {
 		return nil
 	}
-	return []adminapi.Backlog{{Place: "queue " + queue, Messages: uint64(count), AtLeast: count >= browseLimit}}
+	return []adminapi.Backlog{{Place: "queue " + destination.DisplayQueue(queue), Messages: uint64(count), AtLeast: count >= browseLimit}}
 }
 
 // parseBacklog parses the backlog report that the shovel extension sends to a queue browser.

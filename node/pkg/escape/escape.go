@@ -127,6 +127,9 @@ func Name(s string) string {
 
 // ParseName reverses [Name]. Other backslashes, as in CORP\tom, are ordinary characters.
 func ParseName(s string) string {
+	if !strings.Contains(s, `\`) {
+		return s
+	}
 	var b strings.Builder
 	for s != "" {
 		text, n := decodeSequence(s)

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -42,7 +43,7 @@ func (m *model) titleText(t style.Theme, w int) string {
 		title = t.Paint(style.Strong, m.view+"s")
 	}
 	if m.queue != "" {
-		title += t.Paint(style.Dim, " of ") + component.Cut(m.queue, w/2, t.Glyphs.Ellipsis)
+		title += t.Paint(style.Dim, " of ") + component.Cut(data.QueueLabel(m.queue), w/2, t.Glyphs.Ellipsis)
 	}
 	if m.filter != "" {
 		title += t.Paint(style.Accent, "  /"+m.filter)

@@ -9,6 +9,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/health"
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -229,7 +230,7 @@ func (p *Page) State() page.State {
 		s.Selection = func() (string, string) { return "the node ID", lane.Node }
 	case paneQueues:
 		s.Link = p.ctx.QueueLink(lane.Queue)
-		s.Selection = func() (string, string) { return "the queue name", lane.Queue }
+		s.Selection = func() (string, string) { return "the queue name", data.QueueLabel(lane.Queue) }
 	case paneZooKeeper:
 		s.Link = page.Link{Screen: "election", Label: "election"}
 	}

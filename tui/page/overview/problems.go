@@ -48,7 +48,7 @@ func (l *problemList) summaryRows(f page.Frame, h int, selected bool) (rows []pr
 		if selected && i == 0 {
 			head = t.Paint(style.Focus, t.Glyphs.Cursor)
 		}
-		head += problemHeading(f, &list[i], min(component.Width(list[i].Label), f.W/4))
+		head += problemHeading(f, &list[i], min(component.Width(list[i].DisplayLabel()), f.W/4))
 		key := "! remedy"
 		if shown < len(list) {
 			key = fmt.Sprintf("! %d more", len(list)-shown)
@@ -72,7 +72,7 @@ func (l *problemList) listRows(f page.Frame, w, h int) []problemRow {
 	cursor := l.cursorIn(list)
 	labelWidth := 0
 	for i := range list {
-		labelWidth = max(labelWidth, component.Width(list[i].Label))
+		labelWidth = max(labelWidth, component.Width(list[i].DisplayLabel()))
 	}
 	labelWidth = max(0, min(labelWidth, w/4))
 
@@ -92,9 +92,9 @@ func problemHeading(f page.Frame, p *health.Problem, labelWidth int) string {
 	severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
 	labels := page.NodeIDs(f.Snap)
 	for i := range f.Snap.Problems {
-		labels = append(labels, f.Snap.Problems[i].Label)
+		labels = append(labels, f.Snap.Problems[i].DisplayLabel())
 	}
-	label := component.Fill(f.ShortName(p.Label, labels, labelWidth), labelWidth)
+	label := component.Fill(f.ShortName(p.DisplayLabel(), labels, labelWidth), labelWidth)
 	return severity + " " + t.Paint(style.Strong, label) + " "
 }
 

@@ -74,7 +74,7 @@ func (p *Page) finishChange(text string, err error) tea.Cmd {
 
 func (p *Page) promptSearch() tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{
-		Title: "search in " + p.name,
+		Title: "search in " + p.label(),
 		Input: dialog.NewInput(p.search, maxInputLength),
 		Text: "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. " +
 			"Leave empty to show all messages.",
@@ -88,7 +88,7 @@ func (p *Page) promptSearch() tea.Cmd {
 func (p *Page) promptPublish() tea.Cmd {
 	name := p.name
 	return p.ctx.OpenDialog(&dialog.Prompt{
-		Title: "publish to " + name,
+		Title: "publish to " + p.label(),
 		Input: dialog.NewInput("", maxPublishLength),
 		Text:  "Enter the message body. The message is persistent.",
 		OnSubmit: func(text string) tea.Cmd {
@@ -137,7 +137,7 @@ func (p *Page) promptMove() tea.Cmd {
 	}
 	count, targets := p.describeTargets()
 	return p.ctx.OpenDialog(&dialog.Prompt{
-		Title: "move " + count + " from " + name,
+		Title: "move " + count + " from " + p.label(),
 		Input: dialog.NewInput("", maxInputLength),
 		Text: strings.Join(targets, "\n") + "\nEnter the target queue, such as /queue/orders. " +
 			"Leave empty to return dead letters to their origins. Type * first to move all messages.",
@@ -168,7 +168,8 @@ func (p *Page) startMove(queue string, move adminapi.Move) tea.Cmd {
 		"The messages move to " + cmp.Or(move.To, "their original queues") + ".",
 		"This includes the messages that a search or a group hides.",
 	}
-	return p.ctx.Confirm("move all messages from "+queue, text, queue, start)
+	label := data.QueueLabel(queue)
+	return p.ctx.Confirm("move all messages from "+label, text, label, start)
 }
 
 func (p *Page) confirmDelete() tea.Cmd {
@@ -177,28 +178,29 @@ func (p *Page) confirmDelete() tea.Cmd {
 		return p.ctx.Status.Info("no message is selected to delete")
 	}
 	count, targets := p.describeTargets()
-	title := "delete " + count + " from " + p.name
+	title := "delete " + count + " from " + p.label()
 	text := append(targets, "Deletion is permanent. Unacknowledged messages are kept.")
-	return p.ctx.Confirm(title, text, p.name, p.purgeAction("deleted", refs))
+	return p.ctx.Confirm(title, text, p.label(), p.purgeAction("deleted", refs))
 }
 
 // confirmPurge asks before it purges the open queue. The counts in the question follow the live snapshot.
 func (p *Page) confirmPurge() tea.Cmd {
 	name := p.name
+	label := p.label()
 	showsSubset := p.showGroups || p.group != nil || p.search != ""
 	question := func() dialog.Question {
 		var text []string
 		if q := p.ctx.Live.QueueByName(name); q != nil {
 			text = append(text, fmt.Sprintf("%s holds %s. The purge keeps %s.",
-				q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Unacked, "unacknowledged message")))
+				label, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Unacked, "unacknowledged message")))
 		}
 		if showsSubset {
 			text = append(text, "The purge is not limited to the selected group or the search results.")
 		}
-		return dialog.Question{Title: "purge " + name, Text: append(text, "Purged messages are deleted permanently.")}
+		return dialog.Question{Title: "purge " + label, Text: append(text, "Purged messages are deleted permanently.")}
 	}
 	d := &dialog.Confirm{Question: question, Verb: "purge", OnAccept: p.purgeAction("purged", nil)} // nil selects all messages
-	return p.ctx.OpenConfirmation(d, name)
+	return p.ctx.OpenConfirmation(d, label)
 }
 
 // purgeAction returns an action that removes the given messages from the open queue. If refs is nil,
@@ -219,11 +221,12 @@ func (p *Page) purgeAction(verb string, refs []string) func() tea.Cmd {
 // requires confirmation.
 func (p *Page) togglePause() tea.Cmd {
 	name := p.name
+	label := p.label()
 	row := p.ctx.Live.QueueByName(name)
 	wasPaused := row != nil && row.Paused
-	done := "queue " + name + " paused; press Z to resume delivery"
+	done := "queue " + label + " paused; press Z to resume delivery"
 	if wasPaused {
-		done = "queue " + name + " resumed"
+		done = "queue " + label + " resumed"
 	}
 	change := func(ctx context.Context, q page.Queues) (string, error) {
 		err := q.Pause(ctx, name, !wasPaused)
@@ -233,10 +236,10 @@ func (p *Page) togglePause() tea.Cmd {
 	if wasPaused || p.ctx.Launched {
 		return toggle()
 	}
-	return p.ctx.Confirm("pause "+name, []string{
+	return p.ctx.Confirm("pause "+label, []string{
 		"Consumers receive no messages from this queue until you resume it.",
 		"Producers can still send, so the queue grows.",
-	}, name, toggle)
+	}, label, toggle)
 }
 
 // saveMessages fetches the selected messages and saves them as JSON lines. It saves nothing if a

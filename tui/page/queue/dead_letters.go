@@ -11,6 +11,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/broker/destination"
 	"baton/node/health"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
@@ -123,8 +124,9 @@ func backKey(open func() tea.Cmd) keymap.Binding {
 // hasDeadLetters reports whether the current page has a dead letter from another destination. A
 // retried message keeps its failure cause, but does not count.
 func (p *Page) hasDeadLetters() bool {
+	self := destination.FormatQueue(escape.ParseName(p.name))
 	return slices.ContainsFunc(p.letters, func(l dlq.Letter) bool {
-		return l.Kind != dlq.Unknown && escape.Name(l.Origin) != p.name
+		return l.Kind != dlq.Unknown && l.Origin != self
 	})
 }
 
@@ -244,18 +246,18 @@ func (p *Page) confirmRetry() tea.Cmd {
 	case !g.CanRetry(escape.ParseName(name)):
 		return p.ctx.Status.Error("cannot retry: the messages did not come from another queue; browse them and press M")
 	}
-	origin := escape.Name(g.Origin)
+	origin := destination.Display(g.Origin)
 	const maxReasonWidth = 180
 	text := []string{
 		"Group " + g.ID + ": " + component.CutMiddle(component.Clean(g.Reason), maxReasonWidth, p.ctx.Theme.Glyphs.Ellipsis),
-		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
+		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", p.label(), origin),
 		"Fix the cause first, or the messages are dead-lettered again.",
 	}
 	if !p.showGroups && p.search != "" {
 		text = append(text, "This includes the messages of the group that the search hides.")
 	}
 	title := "retry " + textfmt.Count(g.Count, "dead letter") + " from " + origin
-	return p.ctx.Confirm(title, text, name, func() tea.Cmd { return p.startRetry(name, g) })
+	return p.ctx.Confirm(title, text, p.label(), func() tea.Cmd { return p.startRetry(name, g) })
 }
 
 // startRetry returns to the list of groups, discards the last count, and starts to move the messages of g
@@ -346,7 +348,7 @@ func (v view) groupTable(w, visible int) component.Table {
 }
 
 func originCell(l dlq.Letter) string {
-	origin := escape.Name(component.Prefix(l.Origin, shownCauseMax))
+	origin := destination.Display(component.Prefix(l.Origin, shownCauseMax))
 	return cmp.Or(origin, "-")
 }
 
@@ -363,7 +365,7 @@ func (v view) failureLines(l dlq.Letter, cause string, w int) (lines []string) {
 	const labelWidth = 8
 	textWidth := max(8, w-labelWidth)
 	fields := [][2]string{
-		{"origin  ", escape.Name(l.Origin)},
+		{"origin  ", destination.Display(l.Origin)},
 		{"reason  ", l.Reason},
 		{"cause   ", cause},
 	}

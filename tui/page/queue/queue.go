@@ -374,6 +374,9 @@ func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding 
 	return b
 }
 
+// label returns the name of the open queue for display.
+func (p *Page) label() string { return data.QueueLabel(p.name) }
+
 // visibleQueue returns the name of the open queue if this screen is shown, and "" otherwise.
 func (p *Page) visibleQueue() string {
 	if p.ctx.Screen != page.QueueScreen {
@@ -648,7 +651,7 @@ func (p *Page) selectedRefs() (refs []string) {
 func (p *Page) selectedBody() (description, text string) {
 	m, ok := p.selectedMessage()
 	if !ok {
-		return "the queue name", p.name
+		return "the queue name", p.label()
 	}
 	description = "the body of " + m.ID
 	if m.Truncated {

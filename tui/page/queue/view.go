@@ -77,7 +77,7 @@ func (v view) renderStats(w, h int) []string {
 		titleWidth = max(8, titleWidth-component.Width(age)-3)
 	}
 	box := component.Box{
-		Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)),
+		Title: v.t.Paint(style.Strong, component.CutMiddle(v.label(), titleWidth, v.t.Glyphs.Ellipsis)),
 		Right: age,
 		Pad:   true,
 	}

@@ -93,7 +93,7 @@ func (l *List) SelectOnly(name string) {
 
 // Selection returns the value for [page.State.Selection], which copies the selected queue's name.
 func (l *List) Selection(s *data.Snapshot) func() (description, text string) {
-	return func() (string, string) { return "the queue name", l.Selected(s) }
+	return func() (string, string) { return "the queue name", data.QueueLabel(l.Selected(s)) }
 }
 
 // Move moves the cursor. The visible argument is the number of rows per page.

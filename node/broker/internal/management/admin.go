@@ -207,7 +207,7 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	sizeHint := recordBytes + len(stored)
 	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, sizeHint)
 	if err := a.term.Commit(ctx, p).Err(); err != nil {
-		return fmt.Errorf("queue %q: %w", name, err)
+		return fmt.Errorf("queue %s: %w", destination.QuoteQueue(name), err)
 	}
 	return nil
 }
@@ -218,8 +218,8 @@ var ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, s
 // checkUndeclared returns ErrInUse if a queue is declared.
 func (a *Admin) checkUndeclared(name string) error {
 	if a.queues.IsDeclared(name) {
-		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first",
-			brokererr.ErrInUse, name)
+		return fmt.Errorf("%w: queue %s is declared; remove it from \"declare\" in the configuration of all nodes first",
+			brokererr.ErrInUse, destination.QuoteQueue(name))
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (a *Admin) queueBacklog(selected func(destination.Destination) bool) []admi
 		isDurable := q.Subscription != ""
 		if q.Depth > 0 && !isDurable && selected(destination.QueueNamed(q.Name)) {
 			backlog = append(backlog, adminapi.Backlog{
-				Place:    "queue " + q.Name,
+				Place:    "queue " + destination.DisplayQueue(q.Name),
 				Messages: q.Depth,
 				Reason:   a.backlogReason(q),
 			})

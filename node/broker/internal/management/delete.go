@@ -49,7 +49,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	err := a.removeGroup(ctx, name)
 	if err != nil && !errors.Is(err, brokererr.ErrInUse) { // a new consumer keeps the group
 		return fmt.Errorf("the queue was deleted, but its consumer group may remain (%w); remove it with: baton subscription delete - %s",
-			err, shellArgument(name))
+			err, destination.QueueArgument(name))
 	}
 	return a.checkDeleted(name) // the group collected messages until it was removed
 }

@@ -115,6 +115,6 @@ func (j JMS) DeleteDestination(to []destination.Destination) error {
 		return err
 	}
 	return s.core.hub.Admin.DeleteDestination(to[0], func(purged uint64, err error) {
-		s.auditOutcome("delete queue", to[0].Name, &purged, err)
+		s.auditOutcome("delete queue", destination.FormatQueue(to[0].Name), &purged, err)
 	})
 }

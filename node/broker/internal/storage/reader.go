@@ -177,7 +177,7 @@ func FindLevels(lookup func(level string) (index.QueueInfo, bool), name string) 
 		}
 	}
 	if len(levels) == 0 {
-		return nil, fmt.Errorf("%w: %q", brokererr.ErrNoQueue, destination.Label(name))
+		return nil, fmt.Errorf("%w: %s", brokererr.ErrNoQueue, destination.QuoteQueue(destination.Label(name)))
 	}
 	return levels, nil
 }
