@@ -95,3 +95,20 @@ func TestUnflushedWrites(t *testing.T) {
 		assert.Len(t, unflushedWrites(script), want, script)
 	}
 }
+
+var (
+	// emptyZooKeeper matches a command that leaves a ZooKeeper server without data.
+	emptyZooKeeper = regexp.MustCompile(`version-2|apt install -y zookeeperd|volume rm .*(zk|ZK)`)
+	// flushAfterWait matches a sync that follows a wait for a server or for the cluster.
+	flushAfterWait = regexp.MustCompile(`(?s)(grep Mode\s+do sleep|--wait ).*\bsync\b`)
+)
+
+// ZooKeeper does not flush the first snapshot of an empty server, and does not start if that file is empty.
+func TestProceduresFlushTheFirstSnapshotOfZooKeeper(t *testing.T) {
+	forEachSection(t, "operations/[^.]*.md", func(name, section string) {
+		script := shellScript(section)
+		if emptyZooKeeper.MatchString(script) {
+			assert.True(t, flushAfterWait.MatchString(script), "%s needs a sync after the server has started", name)
+		}
+	})
+}
