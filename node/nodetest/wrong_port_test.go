@@ -102,6 +102,19 @@ func TestClientAtWrongPortIsLogged(t *testing.T) {
 			require.Zero(t, c.CountLogLines("n1", "client exceeded a limit"))
 		})
 	}
+	for transport, secure := range map[string]bool{"WebSocket": false, "WebSocket at a TLS port": true} {
+		memnet.Run(t, transport, func(t *testing.T) {
+			c, _ := startWithClientPorts(t, openWireAddress, secure)
+			for range 15 {
+				greet(t, openWireAddress, nil, "GET / HTTP/1.1\r\nUpgrade: websocket\r\n\r\n", 100)
+				batontest.AdvanceClock(time.Second)
+			}
+			require.Empty(t, c.Status("n1").History.Symptoms)
+			lines := c.LogLines("n1", wrongPortMessage)
+			require.Len(t, lines, 15)
+			require.Contains(t, lines[0].Fields["remedy"], "port 1013")
+		})
+	}
 	memnet.Run(t, "OpenWire is disabled", func(t *testing.T) {
 		c, _ := startWithClientPorts(t, listener.None, false)
 		greet(t, stompAddress, nil, openWireGreeting, 100)

@@ -78,7 +78,8 @@ func (c *Conn) rejectHTTPRequest(first []byte, refusal *stompws.Refusal) {
 		attrs = append(attrs, "remote", c.Host, "reason", refusal.Reason)
 		c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", attrs...)
 	}
-	if webSocketUpgrade.Match(first) {
+	c.inspectHTTPRequest(first)
+	if webSocketUpgrade.Match(first) && !c.wrongPort.Load() {
 		c.RecordFailedHandshake(health.SettingOrigins, refusal.Reason)
 	}
 	c.writeRaw(refusal.Response())

@@ -77,16 +77,26 @@ func (g *greeting) agreesWith(pattern string) bool {
 // before the connection ends, because the decoder may wait for the rest of a frame until the login times out.
 func (c *Conn) inspectGreeting(input []byte) {
 	c.greeting.add(input)
-	port := c.listener.ID()
-	protocol, incomplete := c.greeting.detectProtocol(port.Spec().Title)
+	protocol, incomplete := c.greeting.detectProtocol(c.listener.ID().Spec().Title)
 	c.greetingInspected = !incomplete
-	if protocol == "" {
-		return
+	if protocol != "" {
+		c.reportWrongPort(protocol, c.s.wrongPortRemedy(protocol))
 	}
+}
+
+// inspectHTTPRequest logs a WebSocket client at a port that never serves WebSocket.
+func (c *Conn) inspectHTTPRequest(request []byte) {
+	if !c.listener.ID().Spec().WebSocket && webSocketUpgrade.Match(request) {
+		c.reportWrongPort("WebSocket", c.s.wrongPortRemedy(listener.STOMP.Spec().Title))
+	}
+}
+
+// reportWrongPort marks the connection as one at the wrong port, and logs it at a limited rate.
+func (c *Conn) reportWrongPort(protocol, remedy string) {
 	c.wrongPort.Store(true)
 	attrs, mayLog := c.s.wrongPortLog.Allow(time.Now())
 	if mayLog {
-		attrs = append(attrs, "remote", c.Host, "protocol", protocol, "port", port.String(), "remedy", c.s.wrongPortRemedy(protocol))
+		attrs = append(attrs, "remote", c.Host, "protocol", protocol, "port", c.listener.ID().String(), "remedy", remedy)
 		c.s.cfg.Logger.Warn("client uses the wrong protocol for this port", attrs...)
 	}
 }
@@ -100,6 +110,7 @@ func (c *Conn) finishGreeting(err error) {
 	refused, isRefused := errors.AsType[*certs.HandshakeError](err)
 	if isRefused {
 		c.inspectGreeting(refused.Plaintext)
+		c.inspectHTTPRequest(refused.Plaintext)
 		return
 	}
 	decoderFailed := err != nil && c.receivedData
