@@ -494,10 +494,15 @@ const (
 const (
 	// leaderEnqueued is the number of messages that the existing queues have received, according to the leader.
 	leaderEnqueued = `max(baton_messages_total{@,event="enqueued"} and on (instance) baton_leader{@} == 1)`
-	// sendRate is the number of sends per second in the last minute. The deletion of a queue lowers leaderEnqueued, and
-	// rate would take that for a reset. The query therefore adds the increases of twelve steps of 5 s. idelta also
-	// finds the increase across a failover. A range of 1m would have thirteen steps in Prometheus 2.
-	sendRate = "sum_over_time(clamp_min(idelta(" + leaderEnqueued + "[1m:5s]) and " + leaderEnqueued + ", 0)[59s999ms:5s]) / 60"
+	// enqueuedStep is the change of leaderEnqueued in a step of 5 s, also across a failover.
+	enqueuedStep = "idelta(" + leaderEnqueued + "[1m:5s]) and " + leaderEnqueued
+	// arrivedStep is the change of the stored and the consumed messages in a step. Unlike enqueuedStep, it is not lowered by the
+	// deletion of an empty queue. It omits messages that have left their queue in another way.
+	arrivedStep = `idelta(((baton_messages_total{@,event="enqueued"} - ignoring (event) baton_messages_total{@,event="acked"}` +
+		` + ignoring (event) baton_messages_total{@,event="consumed"}) and on (instance) baton_leader{@} == 1)[9s:5s])`
+	// sendRate is the number of sends per second in the last minute. It adds the larger change of each of twelve steps,
+	// because rate would take a decrease for a reset. A range of 1m would have thirteen steps in Prometheus 2.
+	sendRate = "sum_over_time(clamp_min(max((" + enqueuedStep + ") or " + arrivedStep + "), 0)[59s999ms:5s]) / 60"
 	// queueDepth omits the followers while there is a leader.
 	queueDepth = "baton_queue_depth{@} unless on (instance) (baton_leader{@} == 0 and on () baton_leader{@} == 1)"
 )

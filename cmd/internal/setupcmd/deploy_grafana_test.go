@@ -54,6 +54,22 @@ func TestDashboardShowsOnlyRealTraffic(t *testing.T) {
 		cases = append(cases, panelCase(t, name, "Message rate", c.series, x.want))
 	}
 
+	// Queues are created, drained and deleted continuously, so the totals of the existing queues do not change.
+	for consumed, want := range map[string]float64{"0+50x20": 10, "0x20": 0} {
+		c := scrapedCluster{"prod", map[string]string{}}
+		c.set("n1", "baton_leader", always)
+		c.set("n1", "baton_messages_total", "180x20", `,event="enqueued"`)
+		c.set("n1", "baton_messages_total", "180x20", `,event="acked"`)
+		c.set("n1", "baton_messages_total", consumed, `,event="consumed"`)
+		cases = append(cases, panelCase(t, "short-lived queues "+consumed, "Message rate", c.series, want))
+	}
+	drained := scrapedCluster{"prod", map[string]string{}}
+	drained.set("n1", "baton_leader", always)
+	drained.set("n1", "baton_messages_total", "9000x20", `,event="enqueued"`)
+	drained.set("n1", "baton_messages_total", "0+50x20", `,event="acked"`)
+	drained.set("n1", "baton_messages_total", "0+50x20", `,event="consumed"`)
+	cases = append(cases, panelCase(t, "a backlog drains", "Message rate", drained.series, 0))
+
 	// The node n2 is catching up, and has not yet applied the acknowledgements.
 	for leader, want := range map[string]float64{always: 5, never: 9000} {
 		c := scrapedCluster{"prod", map[string]string{}}
