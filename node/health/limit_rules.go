@@ -30,7 +30,7 @@ func (c Count) isNear() bool {
 	return c.Limit > 0 && c.Used > 0 && c.Used >= threshold
 }
 
-const firstRuleAdvice = "Only the first matching rule applies, so put this rule last, or add the key to the rule that matches. "
+const firstRuleAdvice = "Put this rule last, or add the key to the rule that already matches. "
 
 // countLimits describes the limits on counts by setting.
 var countLimits = map[string]struct {
@@ -43,9 +43,9 @@ var countLimits = map[string]struct {
 		label: "queues",
 		extra: "further priorities and long names count extra",
 		remedy: "Set inactive-timeout in every node's configuration file, then run baton cluster restart. " +
-			"Example: destinations: [{match: /queue/>, inactive-timeout: 1m}]. " + firstRuleAdvice +
-			"The timeout keeps queues with messages, consumers or JMS producers, paused or declared queues, and those of subscriptions. " +
-			"With like: activemq, it also removes idle consumer groups, which then miss messages. " +
+			"Example: destinations: [{match: /queue/>, inactive-timeout: 30s}]. " +
+			"One timeout after the restart, the leader starts to remove empty, unused queues. " +
+			"With like: activemq, those include consumer groups, which then miss messages. " + firstRuleAdvice +
 			"To make room at once, use baton queue delete. If all queues are needed, raise --max-queues.",
 		verb: "queue list",
 	},
