@@ -181,7 +181,11 @@ func TestRecoveryHealsTheIsolatedNode(t *testing.T) {
 		{"kill n3, 8s, cut n1", nil, "heal n1 or start n3"},
 		{"cut n1, 8s, kill n2", []data.Fault{{Action: "cut-in", Target: "n1"}}, "heal n1 or start n2"},
 		{"kill n3, 8s, cut-zookeeper n2, 8s, cut n1", nil, "heal n1"},
-		{"kill n3, 8s, cut n2, 1s, cut n1", []data.Fault{{Action: "cut", Target: "n2"}}, "heal n1 and n2, or heal n1 and start n3, or heal n2 and start n3"},
+		{
+			"kill n3, 8s, cut n2, 1s, cut n1",
+			[]data.Fault{{Action: "cut", Target: "n2"}},
+			"heal n1 and n2, or heal n1 and start n3, or heal n2 and start n3",
+		},
 	} {
 		scenario, last := runScript(3, c.script)
 		action, target, _ := strings.Cut(last, " ")

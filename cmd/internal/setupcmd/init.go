@@ -527,7 +527,8 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		}
 		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton\n", filepath.Join(p.name, m.id), host)
 	}
-	fmt.Fprintf(out, "\nOn each host, flush the files and start the node:\n\n  sync && baton node run --config /etc/baton/%s\n", cli.SettingsName)
+	fmt.Fprintf(out, "\nOn each host, flush the files and start the node:\n\n"+
+		"  sync && baton node run --config /etc/baton/%s\n", cli.SettingsName)
 }
 
 // printClientSettings prints the addresses and the credentials for applications.
