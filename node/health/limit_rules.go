@@ -43,10 +43,10 @@ var countLimits = map[string]struct {
 		label: "queues",
 		extra: "further priorities and long names count extra",
 		remedy: "Set inactive-timeout in every node's configuration file, then run baton cluster restart. " +
-			"Example: destinations: [{match: /queue/>, inactive-timeout: 30s}]. " +
+			"Example: destinations: [{match: /queue/>, inactive-timeout: 30s}]. " + firstRuleAdvice +
 			"One timeout after the restart, the leader starts to remove empty, unused queues. " +
-			"With like: activemq, those include consumer groups, which then miss messages. " + firstRuleAdvice +
-			"To make room at once, use baton queue delete. If all queues are needed, raise --max-queues.",
+			"With like: activemq, those include consumer groups, which then miss messages. " +
+			"Until then, make room with baton queue delete. If all queues are needed, raise --max-queues.",
 		verb: "queue list",
 	},
 	SettingDurables: {
