@@ -262,7 +262,7 @@ func newAuditEntry(verb string, r *http.Request, o *auditWriter) adminapi.AuditE
 		User:     callerOf(r).name,
 		Remote:   r.RemoteAddr,
 		Action:   verb,
-		Details:  truncateText(strings.Trim(auditSubject(r)+o.detail, " "), textMax),
+		Details:  truncateText(strings.TrimLeft(auditSubject(r)+o.detail, " "), textMax),
 		Messages: o.messages,
 		Outcome:  truncateText(cmp.Or(o.failure, adminapi.OutcomeDone), textMax),
 	}

@@ -280,6 +280,18 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].Details)
 }
 
+// The name of a durable subscription can end with a space.
+func TestAuditEntryKeepsTheWholeName(t *testing.T) {
+	p := startWithUsers(t)
+	p.requestStatus(t, "POST /v1/queues/durable:app:s%20/purge", func(r *http.Request) {
+		r.SetBasicAuth("none", p.passcode)
+	})
+	require.Eventually(t, func() bool {
+		return len(p.audit.List()) == 1
+	}, time.Minute, time.Millisecond)
+	require.Equal(t, "durable:app:s ", p.audit.List()[0].Details)
+}
+
 // A console polls the node's log whether or not it may read it.
 func TestDeniedLogPollsAreNotAudited(t *testing.T) {
 	p := startWithUsers(t)
