@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -153,6 +154,17 @@ func TestStrayClientsDoNotFloodTheLog(t *testing.T) {
 			require.Zero(t, c.CountLogLines("n1", wrongPortMessage))
 		})
 	}
+	memnet.Run(t, "plaintext probes do not hide a failed handshake", func(t *testing.T) {
+		c, _ := startWithClientPorts(t, openWireAddress, true)
+		for range 100 {
+			greet(t, stompAddress, nil, "GET / HTTP/1.0\r\n\r\n", 100)
+		}
+		require.Equal(t, linesPerMinute, c.CountLogLines("n1", "TLS connection rejected"))
+		untrusting := &tls.Config{ServerName: "n1", RootCAs: x509.NewCertPool()}
+		greet(t, stompAddress, untrusting, "CONNECT\n\n\x00", 100)
+		batontest.AdvanceClock(time.Second) // the client fails before the node reads its alert
+		require.Equal(t, linesPerMinute+1, c.CountLogLines("n1", "TLS connection rejected"))
+	})
 	memnet.Run(t, "a health check logs nothing", func(t *testing.T) {
 		c, _ := startWithClientPorts(t, openWireAddress, true)
 		greet(t, stompAddress, nil, "", 1)

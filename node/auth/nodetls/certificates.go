@@ -162,7 +162,8 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 	if id.Spec().WebSocket && requirement == certs.OptionalCert {
 		omitCertificateRequestForBrowsers(server)
 	}
-	var rejectionLog auth.LogLimiter
+	// Plaintext has its own limit, so that the probes of a load balancer do not hide a certificate error.
+	var plaintextLog, handshakeLog auth.LogLimiter
 	return &certs.Port{
 		TLS:      server,
 		Cluster:  ownName.Cluster,
@@ -171,7 +172,12 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 		Check:    check,
 		HTTPHint: httpHint,
 		Refused: func(remote net.Addr, why error) {
-			attrs, mayLog := rejectionLog.Allow(time.Now())
+			limiter := &handshakeLog
+			refusal, ok := errors.AsType[*certs.HandshakeError](why)
+			if ok && refusal.Plaintext != nil {
+				limiter = &plaintextLog
+			}
+			attrs, mayLog := limiter.Allow(time.Now())
 			if mayLog {
 				attrs = append(attrs, "port", id.String(), "remote", remote, "error", why)
 				c.cfg.Logger.Info("TLS connection rejected", attrs...)
