@@ -81,7 +81,7 @@ func (r *router) renderRemedy(h int) []string {
 	}
 	box.Footer += t.Paint(style.Dim, keys)
 	const borderRows = 2
-	height := min(len(lines)+borderRows, bodyHeight(h)/2)
+	height := min(len(lines)+borderRows, bodyHeight(h)*2/3)
 	return box.Render(t, lines, ctx.W, height)
 }
 

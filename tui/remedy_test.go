@@ -119,6 +119,20 @@ func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	require.Equal(t, "n1", m.router.currentState().Node)
 }
 
+func TestRemedyPaneFitsTheRemediesOfLimits(t *testing.T) {
+	for setting, command := range map[string]string{
+		health.SettingQueues:      "baton queue list",
+		health.SettingDurables:    "baton subscription list",
+		health.SettingConnections: "baton client list",
+		health.SettingConsumers:   "baton client list",
+	} {
+		symptom := adminapi.Symptom{Kind: string(health.LimitNear), Name: setting, Details: "80000 of 100000"}
+		m := startModel(Config{Theme: plain()}, withSymptoms(symptom), 80, 24)
+		press(m, "!", "enter")
+		require.Contains(t, m.View(), "$ "+command, "the command is the last line of the pane")
+	}
+}
+
 func TestProblemListScrolls(t *testing.T) {
 	var symptoms []adminapi.Symptom
 	for _, name := range strings.Fields("a b c d e f g h last") {
