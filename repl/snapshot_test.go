@@ -332,12 +332,21 @@ func TestSnapshotShowsInStatusAndDoesNotBlockCommits(t *testing.T) {
 }
 
 func TestSnapshotTransferAborts(t *testing.T) {
-	for name, end := range map[string]func(a, c *node){
-		"the follower is stopped": func(a, c *node) { c.follower.Stop() },
-		"the leader is stopped":   func(a, c *node) { a.leader.Stop(nil) },
-		"a higher epoch was sealed": func(a, c *node) {
+	// The follower's first write of the snapshot waits until resume is called.
+	for name, end := range map[string]func(a, c *node, resume func()){
+		"the follower is stopped": func(a, c *node, resume func()) {
+			resume()
+			c.follower.Stop()
+		},
+		"the leader is stopped": func(a, c *node, resume func()) {
+			resume()
+			a.leader.Stop(nil)
+		},
+		"a higher epoch was sealed": func(a, c *node, resume func()) {
 			require.NoError(c.t, c.Seal(2))
+			resume()
 			<-c.follower.Done()
+			require.Equal(c.t, 1, c.journal.count("fenced 2"))
 		},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -352,16 +361,7 @@ func TestSnapshotTransferAborts(t *testing.T) {
 			}}
 			c.follow(a, 1, receives(tk, c.snapshotEvents))
 			<-begun
-			close(gate)
-			if strings.HasPrefix(name, "a higher") {
-				tk.mu.Lock()
-				tk.end = 1 << 40 // the snapshot never completes
-				tk.mu.Unlock()
-			}
-			end(a, c)
-			if strings.HasPrefix(name, "a higher") {
-				require.Equal(t, 1, c.journal.count("fenced 2"))
-			}
+			end(a, c, func() { close(gate) })
 		})
 	}
 }
