@@ -45,18 +45,20 @@ func (n *Node) announceExit(cause adminapi.EndCause) {
 	}
 }
 
-// announceKill is like announceExit, but also waits until each connected follower has answered a heartbeat.
-// The heartbeats carry the cause, and a kill would end the process before they are sent.
+// announceKill is like announceExit, but also waits until each connected follower has answered a heartbeat
+// that carries the cause. A kill would otherwise end the process before the followers have read it.
+// The whole wait is limited to announceTimeout, so a follower that is cut off or far behind can miss the cause.
 func (n *Node) announceKill() {
 	l, _ := n.state.currentLeadership()
 	if l == nil {
 		return
 	}
-	announced := time.Now()
-	n.announceExit(adminapi.EndKill)
-	isUninformed := func(f repl.FollowerStatus) bool { return f.Connected && f.Answered.Before(announced) }
-	ctx, cancel := context.WithDeadline(context.Background(), announced.Add(announceTimeout))
+	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 	defer cancel()
+	n.announceExit(adminapi.EndKill)
+	announced := time.Now() // every heartbeat that is sent from now on carries the cause
+	l.leader.SendHeartbeats()
+	isUninformed := func(f repl.FollowerStatus) bool { return f.Connected && f.Echoed.Before(announced) }
 	for sleep.For(ctx, time.Millisecond) {
 		if !slices.ContainsFunc(l.leader.Status().Followers, isUninformed) {
 			return

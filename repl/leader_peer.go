@@ -21,6 +21,7 @@ type peer struct {
 	full     fullReports
 	rtt      time.Duration // latest round-trip time from an append to its ack
 	answered time.Time     // see FollowerStatus.Answered
+	echoed   time.Time     // see FollowerStatus.Echoed
 	state    tracker.State // state at the last call of updatePeer
 
 	// base is the position from which the newest session replicates, or that its snapshot has reached.

@@ -46,6 +46,7 @@ type FollowerStatus struct {
 	Lag                       time.Duration // time since the follower last had the leader's whole log, at most the age of the leadership
 	RTT                       time.Duration // latest round-trip time from an append to its ack
 	Answered                  time.Time     // when the follower last answered a heartbeat, or received a part of a large frame
+	Echoed                    time.Time     // when the leader sent the heartbeat that the follower last answered
 	Capacity                  int64         // latest known size in bytes that the follower's log can reach; 0 if unknown
 	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
 	Snapshot                  bool          // the catch-up is a snapshot transfer
@@ -106,6 +107,7 @@ func (l *Leader) followerStatus(node string, p *peer, end record.Position, now t
 		Next:        p.prog.Next(),
 		RTT:         p.rtt,
 		Answered:    p.answered,
+		Echoed:      p.echoed,
 		Capacity:    p.capacity,
 		Arrived:     p.prog.Arrived(),
 		Full:        p.full.persists(now) && p.full.end < l.Commit(),
