@@ -133,7 +133,7 @@ func TestSettingsNameThePolicyKeys(t *testing.T) {
 		cfg := Config{Policies: rules}
 		settings, err := url.ParseQuery(cfg.initialSettings())
 		require.NoError(t, err)
-		assert.Equal(t, want, settings.Get("destinations"))
+		assert.Equal(t, want, settings.Get(destinationsSetting))
 
 		_, setting, _ := strings.Cut(want, " ")
 		assert.Contains(t, cfg.describe(rules).Destinations[0], setting)

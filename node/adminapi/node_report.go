@@ -61,6 +61,10 @@ type SettingDiff struct {
 // MemoryDefault is the suffix of a value in Status.Settings that equals the default for the node's memory.
 const MemoryDefault = " (default for its memory)"
 
+// SettingRevision separates a name in Status.Settings from the revision of its values. Values of different revisions
+// are not compared, because their builds describe the same configuration differently.
+const SettingRevision = "@"
+
 // isSameSetting reports whether two values of a setting agree. Two defaults agree even if the nodes have
 // different amounts of memory.
 func isSameSetting(a, b string) bool {
@@ -82,8 +86,9 @@ func DiffSettings(a, b string) (list []SettingDiff) {
 		if !valuesB.Has(name) || slices.EqualFunc(valuesA[name], valuesB[name], isSameSetting) {
 			continue
 		}
+		key, _, _ := strings.Cut(name, SettingRevision)
 		d := SettingDiff{
-			Name: name,
+			Name: key,
 			A:    firstMissing(valuesA[name], valuesB[name]),
 			B:    firstMissing(valuesB[name], valuesA[name]),
 		}

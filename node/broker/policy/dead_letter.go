@@ -22,7 +22,7 @@ type DeadLetter struct {
 	// each source an individual dead-letter queue; see [DeadLetter.Resolve].
 	Queue         string
 	Expired       bool // also keep expired messages
-	NonPersistent bool // also keep non-persistent messages
+	NonPersistent Keep // which non-persistent messages are kept
 	Discard       bool // drop all dead letters
 
 	TTL time.Duration // time to live of a dead letter; 0 is no expiry
@@ -30,6 +30,16 @@ type DeadLetter struct {
 	// is set if and only if Queue is a template.
 	Shared string
 }
+
+// Keep selects the non-persistent messages that become dead letters.
+type Keep int8
+
+// Values of DeadLetter.NonPersistent.
+const (
+	KeepUnexpired Keep = iota // the default
+	KeepAll
+	KeepNone
+)
 
 // isTemplate reports whether d.Queue has a placeholder.
 func (d DeadLetter) isTemplate() bool { return d.Shared != "" }
@@ -43,7 +53,7 @@ func (d DeadLetter) Accepts(expired, persistent bool) bool {
 	if expired && !d.Expired {
 		return false
 	}
-	return persistent || d.NonPersistent
+	return persistent || d.NonPersistent == KeepAll || (d.NonPersistent == KeepUnexpired && !expired)
 }
 
 // Resolve returns d with Queue set to the dead-letter queue of one source. The source is the name of

@@ -18,7 +18,7 @@
 //	      queue: DLQ.orders  # or a template, such as "DLQ.{name}"
 //	      expiry: 0s         # time to live of a dead letter; 0 is no expiry
 //	      expired: true      # also dead-letter expired messages
-//	      non-persistent: false
+//	      non-persistent: auto # those that have not expired; or true, or false
 //	      discard: false     # true drops messages instead of dead-lettering them
 //	    expiry:
 //	      default: 24h       # time to live if the message sets none; 0 is no expiry

@@ -35,9 +35,11 @@ var slowSubscriberRestriction = &restriction{kind: destination.Topic, alternativ
 // "go test ./cmd/baton/docs -update".
 var keys = []Key{
 	{
-		Name:        "redelivery.max",
-		field:       bind(intType("max", -1), func(p *Policy) *int { return &p.Redelivery.Max }),
-		Description: "Redeliveries before a message is dead-lettered; 0 means none, and -1 means no limit",
+		Name:  "redelivery.max",
+		field: bind(withAuto(intType("max", -1), AutoMax), func(p *Policy) *int { return &p.Redelivery.Max }),
+		Description: "" +
+			"Redeliveries before a message is dead-lettered; 0 means none, and -1 means no limit. " +
+			"`auto` means 6, and does not count the [orderly closes of JMS consumers](../clients.md#redelivery)",
 	},
 	{
 		Name:        "redelivery.delay",
@@ -85,8 +87,8 @@ var keys = []Key{
 	},
 	{
 		Name:        "dead-letter.non-persistent",
-		field:       bind(boolType, func(p *Policy) *bool { return &p.DeadLetter.NonPersistent }),
-		Description: "Also dead-letter non-persistent messages",
+		field:       bind(withAuto(keepType, KeepUnexpired), func(p *Policy) *Keep { return &p.DeadLetter.NonPersistent }),
+		Description: "Also dead-letter non-persistent messages: `true`, `false`, or `auto` for those that have not expired",
 	},
 	{
 		Name:        "dead-letter.discard",
@@ -120,10 +122,10 @@ var keys = []Key{
 	},
 	{
 		Name:  "limits.wait",
-		field: bind(waitType, func(p *Policy) *time.Duration { return &p.Limits.Wait }),
+		field: bind(withAuto(waitType, AutoWait), func(p *Policy) *time.Duration { return &p.Limits.Wait }),
 		Description: "" +
 			"How long a send [waits for a full queue or store](../clients.md#flow-control-backpressure) before it fails, or `unlimited`; " +
-			"0 means that it fails at once",
+			"0 means that it fails at once. `auto` means 30s, but a send that requests no answer waits for the store without a limit",
 	},
 	{
 		Name:        "alarm.messages",

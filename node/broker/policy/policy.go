@@ -60,7 +60,7 @@ type SlowSubscriber struct {
 
 // Redelivery controls how often and when an unacknowledged message is redelivered.
 type Redelivery struct {
-	Max        int           // redeliveries before dead-lettering; -1 is no limit
+	Max        int           // redeliveries before dead-lettering; -1 is no limit; may be AutoMax
 	Delay      time.Duration // delay after the first NACK
 	Multiplier float64       // backoff factor for each further NACK, at least 1
 	MaxDelay   time.Duration // upper bound of the backoff delay
@@ -69,6 +69,9 @@ type Redelivery struct {
 	// poison acknowledgement. Otherwise such a message is dead-lettered at once.
 	RedeliverPoison bool
 }
+
+// AutoMax is the value of Redelivery.Max if the operator has set none. See [Redelivery.Limit].
+const AutoMax = -2
 
 // Expiry controls the time to live of messages. Zero durations mean no limit.
 type Expiry struct {
@@ -81,11 +84,14 @@ type Limits struct {
 	Messages    int64
 	Bytes       int64         // total size of the queue's log records
 	MessageSize int64         // maximum size of one message body in bytes
-	Wait        time.Duration // how long a send waits for a full queue or store; may be Unlimited
+	Wait        time.Duration // how long a send waits for a full queue or store; may be Unlimited or AutoWait
 }
 
 // Unlimited is the value of Limits.Wait with which a send never fails for lack of space.
 const Unlimited time.Duration = math.MaxInt64
+
+// AutoWait is the value of Limits.Wait if the operator has set none. See [Limits.Timeout].
+const AutoWait time.Duration = -1
 
 // Alarm holds the thresholds at which a queue raises an alarm. The zero value raises none.
 type Alarm struct {
@@ -123,14 +129,14 @@ func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (l
 func Default() Policy {
 	return Policy{
 		Redelivery: Redelivery{
-			Max:        6,
+			Max:        AutoMax,
 			Delay:      time.Second,
 			Multiplier: 1,
 			MaxDelay:   time.Minute,
 			Nack:       NackRedeliver,
 		},
 		DeadLetter: DeadLetter{Queue: "DLQ", Expired: true},
-		Limits:     Limits{Wait: 30 * time.Second},
+		Limits:     Limits{Wait: AutoWait},
 
 		SlowSubscriber: SlowSubscriber{Action: DropOldest, Messages: 10000},
 	}
@@ -140,6 +146,7 @@ func Default() Policy {
 // only other name is "activemq", which differs as follows:
 //
 //   - Dead letters go to ActiveMQ.DLQ, also those of temporary queues.
+//   - Non-persistent messages are never dead-lettered.
 //   - A NACK dead-letters a message at once, but a lost consumer never does.
 //   - Queues ignore priorities.
 //   - Slow topic subscribers block producers.
@@ -151,6 +158,7 @@ func Like(broker string) (Policy, error) {
 	case "":
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
+		p.DeadLetter.NonPersistent = KeepNone
 		p.Redelivery.Nack = NackDeadLetter
 		p.Redelivery.Max = -1 // no limit
 		p.IgnorePriority = true
@@ -179,8 +187,16 @@ func (r Redelivery) DelayOf(n uint32) time.Duration {
 	return time.Duration(delay)
 }
 
+// Limit returns the number of redeliveries before dead-lettering, or -1 for no limit. It is 6 for [AutoMax].
+func (r Redelivery) Limit() int {
+	if r.Max == AutoMax {
+		return 6
+	}
+	return r.Max
+}
+
 // Exhausted reports whether an n-th redelivery would exceed the limit.
-func (r Redelivery) Exhausted(n uint32) bool { return r.Max >= 0 && int64(n) > int64(r.Max) }
+func (r Redelivery) Exhausted(n uint32) bool { return r.Limit() >= 0 && int64(n) > int64(r.Limit()) }
 
 // Deadline returns a message's expiry time, given its send time and the expiry that the producer
 // requested. All values are Unix milliseconds, and 0 means no expiry.
@@ -200,6 +216,14 @@ func (e Expiry) Deadline(now, requested int64) int64 {
 
 // Bounded reports whether the queue has a message or byte limit.
 func (l Limits) Bounded() bool { return l.Messages > 0 || l.Bytes > 0 }
+
+// Timeout returns how long a send with a time limit waits, or [Unlimited]. It is 30 s for [AutoWait].
+func (l Limits) Timeout() time.Duration {
+	if l.Wait == AutoWait {
+		return 30 * time.Second
+	}
+	return l.Wait
+}
 
 // Rule applies a policy to the destinations that match a pattern.
 type Rule struct {

@@ -126,7 +126,7 @@ destinations:
 	} {
 		p := table.Lookup(destination.Queue, name)
 		require.Equal(t, want.queue, p.DeadLetter.Queue, name)
-		require.Equal(t, policy.Limits{Messages: want.messages, Bytes: 500e6, Wait: 30 * time.Second}, p.Limits, name)
+		require.Equal(t, policy.Limits{Messages: want.messages, Bytes: 500e6, Wait: policy.AutoWait}, p.Limits, name)
 	}
 }
 
@@ -183,8 +183,11 @@ func TestDeadLetterAccepts(t *testing.T) {
 	d := policy.Default().DeadLetter
 	require.True(t, d.Accepts(false, true))
 	require.True(t, d.Accepts(true, true))
+	require.True(t, d.Accepts(false, false))
+	require.False(t, d.Accepts(true, false))
+	d.NonPersistent = policy.KeepNone
 	require.False(t, d.Accepts(false, false))
-	d.NonPersistent, d.Expired = true, false
+	d.NonPersistent, d.Expired = policy.KeepAll, false
 	require.True(t, d.Accepts(false, false))
 	require.False(t, d.Accepts(true, true))
 	d.Discard = true

@@ -25,6 +25,7 @@ var (
 	boolType       = valueType[bool]{parse: strictyaml.ParseBool, format: formatPlain[bool]}
 	countType      = valueType[int64]{parse: parseCount, format: formatPlain[int64]}
 	durationType   = valueType[time.Duration]{parse: parseDuration, format: time.Duration.String}
+	keepType       = valueType[Keep]{parse: parseKeep, format: formatKeep}
 	multiplierType = valueType[float64]{parse: parseMultiplier, format: formatPlain[float64]}
 	nackType       = valueType[string]{parse: enumParser("nack", NackRedeliver, NackDeadLetter), format: formatPlain[string]}
 	poisonAckType  = valueType[bool]{parse: parsePoisonAck, format: formatPoisonAck}
@@ -43,6 +44,23 @@ func intType(key string, lowest int64) valueType[int] {
 		return int(v), nil
 	}
 	return valueType[int]{parse: parse, format: strconv.Itoa}
+}
+
+// withAuto returns a type that also accepts the text "auto", which stands for the given value.
+func withAuto[T comparable](t valueType[T], auto T) valueType[T] {
+	parse := func(text string) (T, error) {
+		if strings.EqualFold(text, "auto") {
+			return auto, nil
+		}
+		return t.parse(text)
+	}
+	format := func(v T) string {
+		if v == auto {
+			return "auto"
+		}
+		return t.format(v)
+	}
+	return valueType[T]{parse: parse, format: format}
 }
 
 // field writes and reads one field of a [Policy] as text.
@@ -82,6 +100,16 @@ func formatPoisonAck(redeliver bool) string {
 	}
 	return NackDeadLetter
 }
+
+func parseKeep(text string) (Keep, error) {
+	keep, err := strictyaml.ParseBool(text)
+	if keep {
+		return KeepAll, err
+	}
+	return KeepNone, err
+}
+
+func formatKeep(k Keep) string { return strconv.FormatBool(k == KeepAll) }
 
 func parseMultiplier(text string) (float64, error) {
 	v, err := strconv.ParseFloat(text, 64)

@@ -66,7 +66,7 @@ func (h *Hub) LimitsOf(queue string) policy.Limits {
 func (h *Hub) WaitFor(to []destination.Destination) (wait time.Duration) {
 	policies := h.limits.Load().policies
 	for _, d := range to {
-		wait = max(wait, policies.Lookup(d.Kind, d.Name).Limits.Wait)
+		wait = max(wait, policies.Lookup(d.Kind, d.Name).Limits.Timeout())
 	}
 	return wait
 }

@@ -426,7 +426,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	}
 	redelivery := &q.cfg.Policy.Redelivery
 	if m.Redeliveries > 0 && redelivery.Exhausted(m.Redeliveries) {
-		limit := fmt.Sprintf("redelivery limit (%d)", redelivery.Max)
+		limit := fmt.Sprintf("redelivery limit (%d)", redelivery.Limit())
 		return Cause{
 			Kind:    failure.RedeliveryLimit,
 			Text:    limit + " exceeded",

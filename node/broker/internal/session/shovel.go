@@ -105,7 +105,7 @@ func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message
 		}
 		redelivery := s.core.hub.PolicyFor(d).Redelivery
 		if redelivery.Exhausted(m.Redeliveries) {
-			m.Redeliveries = uint32(redelivery.Max)
+			m.Redeliveries = uint32(redelivery.Limit())
 		}
 	}
 }
