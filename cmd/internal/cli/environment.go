@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,30 +44,16 @@ func isNodeSetting(c *cobra.Command, flag string) bool {
 	return configuresNode && isConfigKey(c.Flags(), flag)
 }
 
-// removedEnv lists the flags that earlier versions read from the environment, by command path. The key "" stands for
-// every command that has the flag. Their variables are refused, so that a script that relies on BATON_DRY_RUN deletes nothing.
-// A new flag needs no entry.
-var removedEnv = map[string]string{
-	"": `after allow-actions allow-uncounted allow-unsupported at body bypass content-type count delay delete dry-run fault follow
-		group header idle image image-name keep-out markdown match message namespace no-descriptions node-timeout non-persistent
-		none origin own-passcode position queue receive role runbook-url seats seed selector send service-monitor since sort speed
-		storage storage-class tail text to to-queue top valid-for wait watch with yes`,
-	"baton bench messages": "backlog body-size data-dir for nodes openwire pid prefetch runs sync vs vs-pid workload",
-	"baton demo":           "body-size consumers producers queues rate",
-	"baton dev zookeeper":  "data-dir ensemble listen tick-time",
-	"baton queue migrate":  "from",
-	"baton send":           "window",
-	"baton store dump":     "from",
-}
-
-// refusesEnv reports whether c refuses to run while the variable of f is set.
-func refusesEnv(c *cobra.Command, f *pflag.Flag) bool {
-	hasNoEffect := f.Name == "yes" && f.Hidden // the command never prompts
-	if hasNoEffect || ReadsEnv(c, f.Name) {
-		return false
+// checkDryRunVariable returns an error if c has the flag --dry-run and BATON_DRY_RUN is set, whatever its value.
+// The variable does not set the flag, so a user who relied on it would lose data.
+func checkDryRunVariable(c *cobra.Command) error {
+	variable := EnvName("dry-run")
+	_, isSet := os.LookupEnv(variable)
+	if !isSet || c.Flag("dry-run") == nil {
+		return nil
 	}
-	removed := strings.Fields(removedEnv[""] + " " + removedEnv[c.CommandPath()])
-	return slices.Contains(removed, f.Name)
+	return fmt.Errorf("environment variable %s is set, but %s accepts --dry-run only on the command line: "+
+		"unset the variable, and pass the flag if you need it", variable, c.CommandPath())
 }
 
 // EnvName returns the environment variable of a flag, such as BATON_ZK_PATH for zk-path.
@@ -77,8 +62,11 @@ func EnvName(flag string) string {
 }
 
 // applyEnvironment sets the flags that [ReadsEnv] allows from their environment variables, unless they are on the
-// command line. It returns the names of all flags that are now set, or an error for an invalid or removed variable.
+// command line. It returns the names of all flags that are now set, or an error for an invalid variable.
 func applyEnvironment(c *cobra.Command) (alreadySet map[string]bool, err error) {
+	if err := checkDryRunVariable(c); err != nil {
+		return nil, err
+	}
 	fs := c.Flags()
 	alreadySet = map[string]bool{}
 	fs.Visit(func(f *pflag.Flag) { alreadySet[f.Name] = true })
@@ -88,14 +76,7 @@ func applyEnvironment(c *cobra.Command) (alreadySet map[string]bool, err error) 
 	for _, f := range flags {
 		variable := EnvName(f.Name)
 		value, ok := os.LookupEnv(variable)
-		if !ok {
-			continue
-		}
-		if refusesEnv(c, f) {
-			return nil, fmt.Errorf("environment variable %s is set, but %s accepts --%s only on the command line: "+
-				"unset the variable, and pass the flag if you need it", variable, c.CommandPath(), f.Name)
-		}
-		if alreadySet[f.Name] || !ReadsEnv(c, f.Name) {
+		if !ok || alreadySet[f.Name] || !ReadsEnv(c, f.Name) {
 			continue
 		}
 		if err := checkValue(f, value); err != nil {
