@@ -26,9 +26,6 @@ const (
 // versions never take part in the same election.
 const FormatVersion = 4
 
-// firstFormatVersion is the version of data that has no version field.
-const firstFormatVersion = 1
-
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.
 type MemberData struct {
@@ -223,7 +220,7 @@ func DecodeMember(b []byte) (MemberData, error) {
 	if !isActiveMQ && head.Version != FormatVersion {
 		return member, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; "+
 			"stop that node, or run the same version of Baton on all nodes",
-			ErrVersion, max(head.Version, firstFormatVersion), FormatVersion)
+			ErrVersion, head.Version, FormatVersion)
 	}
 	err := decodeObject(b, memberBytesMax, &member)
 	return member, err
@@ -232,7 +229,7 @@ func DecodeMember(b []byte) (MemberData, error) {
 // clusterEnvelope is the content of the cluster znode. Version and ClusterID have the same keys in
 // every format version. The state is nested, so that no other version can read it by accident.
 type clusterEnvelope struct {
-	Version   int             `json:"version"` // a missing version means 1
+	Version   int             `json:"version"`
 	ClusterID string          `json:"clusterId"`
 	State     json.RawMessage `json:"state"` // ClusterData
 }
@@ -266,7 +263,7 @@ func DecodeCluster(b []byte) (ClusterData, error) {
 	if isBatonCluster && envelope.Version != FormatVersion {
 		return cluster, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; "+
 			"use the version of Baton that created the cluster, or create a new cluster with another --zk-path",
-			ErrVersion, envelope.ClusterID, max(envelope.Version, firstFormatVersion), FormatVersion)
+			ErrVersion, envelope.ClusterID, envelope.Version, FormatVersion)
 	}
 	err := decodeObject(envelope.State, clusterBytesMax, &cluster)
 	return cluster, err
