@@ -22,24 +22,14 @@ import (
 	"baton/node/health"
 )
 
-// TestClusterLifecycleUnderLoad upgrades, restarts and resizes a cluster at 2,000 messages per
-// second. It checks every message, and logs the longest gap between confirmations for each step.
-// BATON_EARLIER names the binary to upgrade from; see .ci/earlier. On an idle machine,
-// BATON_PAUSE_MAX=100ms fails the test for a longer gap.
+// TestClusterLifecycleUnderLoad restarts and resizes a cluster at 2,000 messages per second.
+// It checks every message, and logs the longest gap between confirmations for each step.
+// On an idle machine, BATON_PAUSE_MAX=100ms fails the test for a longer gap.
 func TestClusterLifecycleUnderLoad(t *testing.T) {
 	batontest.Long(t, "restarts nodes a dozen times")
 	l := newLifecycle(t)
 	this := os.Getenv(builtAs)
-	earlier := os.Getenv("BATON_EARLIER")
-	if earlier == "" {
-		t.Log("skipping the upgrade steps: BATON_EARLIER is not set")
-		l.begin(this)
-	} else {
-		l.begin(earlier)
-		l.step("upgrade", func() { l.roll(this) })
-		l.step("downgrade", func() { l.roll(earlier) })
-		l.step("upgrade again", func() { l.roll(this) })
-	}
+	l.begin(this)
 	l.step("nothing", func() {})
 	before := l.logged(`msg="transferring leadership"`)
 	l.step("rolling restart", func() { l.roll(this) })
@@ -55,11 +45,7 @@ func TestClusterLifecycleUnderLoad(t *testing.T) {
 	l.step("shrink to one", func() { shrink(l.leaderLast()[:2]) })
 	l.step("grow to three", func() { grow("n7", "n8") })
 
-	require.NoError(t, l.load.Drain(within(t)))
-	sum := l.load.Summary()
-	t.Logf("%+v", sum)
-	require.Empty(t, sum.Violations(true))
-	require.Zero(t, sum.Refused)
+	l.checkMessages()
 	baton(t, "", "member", "replace", "--yes", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, `unknown node "n9"`)
 	baton(t, "", "member", "add", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "invalid node ID")
 	baton(t, "", "member", "remove", "--yes", "n9,n10", "--zk", l.zk).refused(t, exitUsage, "invalid node ID")
@@ -213,8 +199,21 @@ func (l *lifecycle) awaitConfirmations() {
 	await(l.t, "producers continue", func() bool { return l.load.Summary().Confirmed >= from+500 })
 }
 
-func (l *lifecycle) roll(program string) {
-	for _, id := range l.leaderLast() {
+// checkMessages stops the producers, and compares what the consumers received with what was confirmed.
+func (l *lifecycle) checkMessages() {
+	require.NoError(l.t, l.load.Drain(within(l.t)))
+	sum := l.load.Summary()
+	l.t.Logf("%+v", sum)
+	require.Empty(l.t, sum.Violations(true))
+	require.Zero(l.t, sum.Refused)
+}
+
+// roll restarts all nodes with the given program, the leader last.
+func (l *lifecycle) roll(program string) { l.restart(program, l.leaderLast()...) }
+
+// restart restarts the given nodes with the given program, one at a time.
+func (l *lifecycle) restart(program string, ids ...string) {
+	for _, id := range ids {
 		l.stop(id)
 		l.start(id, program)
 		l.leaderLast()
