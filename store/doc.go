@@ -29,8 +29,9 @@
 // # Versions
 //
 // [CheckVersion] runs before the first write to a directory, and before package inspect reads one.
-// Raise the versions of META, the segments and the snapshot manifest together if existing logs
-// become unreadable. A new record type needs no new version; see [record.NewestType].
+// Every later build must open the directories and backups of a release, so a new version of a format needs
+// a reader for the earlier versions. Raise the versions of META, the segments and the snapshot manifest together
+// if earlier builds cannot read the new logs. A new record type needs no new version; see [record.NewestType].
 //
 // # Damaged small files
 //

@@ -19,9 +19,7 @@ func CheckVersion(fsys vfs.FS, dir string) error {
 	}
 	// META may be lost, so the segments decide whether the log can be recovered.
 	if err := checkSegmentVersions(fsys, dir); err != nil {
-		return fmt.Errorf(
-			"%w: %w; nothing was changed; %s, or start with an empty data directory and move the messages with baton queue migrate",
-			ErrVersion, err, wal.RemedyVersion)
+		return fmt.Errorf("%w: %w; nothing was changed; %s", ErrVersion, err, wal.RemedyVersion)
 	}
 	if errors.Is(metaErr, ErrVersion) {
 		return fmt.Errorf("%w; nothing was changed; %s. If no other version has run here, the file is corrupt: delete it. "+

@@ -10,8 +10,10 @@ import (
 	"strings"
 )
 
-// Version is the version of the admin API. Raise it when a field is removed or renamed, or changes its
-// meaning. A new field of [Status] needs no new version if it is tagged omitempty or omitzero.
+// Version is the version of the admin API. Programs and the nodes of the previous release depend on the API,
+// so a field keeps its name and its meaning. A change that breaks this rule needs a new version, a reader for
+// the earlier version, and an upgrade step in the changelog. A new field of [Status] must be tagged omitempty
+// or omitzero, because earlier nodes do not report it. It needs no new version.
 const Version = 1
 
 // ErrIncompatible means that a node runs a version of Baton whose status this version cannot interpret.

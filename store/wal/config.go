@@ -82,8 +82,8 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 const RemedyRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-// RemedyVersion is the remedy for a file with an unsupported format version.
-const RemedyVersion = "use the version of Baton that wrote the file"
+// RemedyVersion is the remedy for a file with an unsupported format version, such as a file of a later release.
+const RemedyVersion = "use the version of Baton that wrote the file, or a later one"
 
 // Config configures a Log. Dir is required.
 type Config struct {

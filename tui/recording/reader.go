@@ -154,7 +154,8 @@ func (r *Recording) parseHeader(b []byte) error {
 		return ErrFormat
 	}
 	if r.Header.Version != Version {
-		return fmt.Errorf("%w %d (supported: %d); open it with the Baton release that wrote it", ErrVersion, r.Header.Version, Version)
+		return fmt.Errorf("%w %d (supported: %d); open it with the version of Baton that wrote it, or a later one",
+			ErrVersion, r.Header.Version, Version)
 	}
 	r.Header = data.Sanitized(r.Header)
 	return nil
