@@ -38,6 +38,7 @@ type Message struct {
 	state      state
 	delivered  bool            // the message was delivered at least once
 	countDirty bool            // Redeliveries must be stored in the log
+	exempt     uint32          // part of Redeliveries that the default redelivery limit does not count
 	until      time.Time       // redelivery time of a deferred message
 	content    *record.Message // cached message; nil until it is read from the log
 	consumer   *Consumer       // the consumer that received the message; nil once it is requeued
