@@ -143,7 +143,10 @@ func TestPoisonMessageIsDeadLettered(t *testing.T) {
 func TestNackDeadLettersInActiveMQMode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Nack = policy.NackDeadLetter }))
+		b := log.Broker(t, with(func(p *policy.Policy) {
+			p.Redelivery.Nack = policy.NackDeadLetter
+			p.DeadLetter.NonPersistent = policy.KeepNone
+		}))
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 2)
 		send := func(transient bool, body string) {

@@ -36,7 +36,7 @@ unit as in 64MiB. The file can also set policies for queues and topics:
     - match: /queue/orders.>
       redelivery: {max: 6, delay: 1s, multiplier: 2, max-delay: 1m,
         nack: redeliver}
-      dead-letter: {queue: DLQ, expired: true, non-persistent: false,
+      dead-letter: {queue: DLQ, expired: true, non-persistent: auto,
         discard: false}
       expiry: {default: 24h, max: 48h}
       limits: {messages: 1000000, bytes: 10GiB, message-size: 1MiB, wait: 30s}

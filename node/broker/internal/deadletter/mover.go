@@ -289,11 +289,11 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 // addRecords adds one Redeliver record to p for each priority level that has counts.
 func (c redeliveryCounts) addRecords(p *proposal.Proposal) {
 	byPriority := map[uint8][]record.Redelivered{}
-	c.source.queue.View(func(*queue.Queue) {
+	c.source.queue.View(func(q *queue.Queue) {
 		for _, m := range c.list {
 			byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{
 				Sequence: m.Sequence,
-				Count:    m.Redeliveries,
+				Count:    q.CountToStore(m),
 			})
 		}
 	})

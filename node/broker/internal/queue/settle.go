@@ -94,7 +94,7 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	case how.Release:
 		for _, m := range list {
 			if m.Redeliveries < how.Failures {
-				m.Redeliveries = how.Failures
+				q.addAttempts(m, how.Failures-m.Redeliveries, true)
 				q.markCountDirty(m)
 			}
 		}
@@ -288,13 +288,17 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		mayHaveCrashed := why == Lost && i == 0
 		failed := why == Refused || why == Seen || mayHaveCrashed
 		if failed {
-			m.Redeliveries++
+			q.addAttempts(m, 1, why == Seen)
 			q.Redelivered++
 		}
 
 		// Remove a message that cannot be delivered again.
 		reject := q.rejectionCause(m, why, poison)
-		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
+		cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject)
+		if !isDead && failed {
+			cause, isDead = q.limitCause(m, true)
+		}
+		if isDead {
 			if failed && !cause.Expired() {
 				isPoisonAck := poison != notRejected
 				cause.addFailure(why, consumer, isPoisonAck)
@@ -351,7 +355,7 @@ func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
 		return rejected
 	}
 	mayRedeliver := poison != Expired && redelivery.RedeliverPoison
-	if mayRedeliver && !redelivery.Exhausted(m.Redeliveries) {
+	if mayRedeliver && !q.exceedsLimit(m, why == Refused) {
 		return ""
 	}
 	return poison
@@ -418,23 +422,24 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	if expired {
 		return Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
 	}
-	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
-		return Cause{}, false
-	}
-	if reject != notRejected {
+	if reject != notRejected && !q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
 	}
-	redelivery := &q.cfg.Policy.Redelivery
-	if m.Redeliveries > 0 && redelivery.Exhausted(m.Redeliveries) {
-		limit := fmt.Sprintf("redelivery limit (%d)", redelivery.Limit())
-		return Cause{
-			Kind:    failure.RedeliveryLimit,
-			Text:    limit + " exceeded",
-			Summary: limit,
-			Brief:   "redelivery limit exceeded",
-		}, true
+	return q.limitCause(m, false)
+}
+
+// limitCause reports whether m must be dead-lettered because of the redelivery limit. See exceedsLimit for justFailed.
+func (q *Queue) limitCause(m *Message, justFailed bool) (Cause, bool) {
+	if m.Redeliveries == 0 || q.cfg.DeadLetters || !q.exceedsLimit(m, justFailed) {
+		return Cause{}, false
 	}
-	return Cause{}, false
+	limit := fmt.Sprintf("redelivery limit (%d)", q.cfg.Policy.Redelivery.Limit())
+	return Cause{
+		Kind:    failure.RedeliveryLimit,
+		Text:    limit + " exceeded",
+		Summary: limit,
+		Brief:   "redelivery limit exceeded",
+	}, true
 }
 
 // deadLetter marks m as dead, or drops it from an in-memory queue. m must not be in the waiting
@@ -632,7 +637,7 @@ func (q *Queue) Return(m *Message) {
 	m.level.removeNotWaiting(m)
 	q.noteDeadline(m)
 	m.state = waiting
-	if m.Sequence < m.level.next {
+	if m.Sequence < m.level.next || m.exempt > 0 { // the index may lack exempt attempts
 		q.makeWaiting([]*Message{m})
 		return
 	}
