@@ -29,6 +29,8 @@ type DeadLetter struct {
 	// Shared is the queue for the dead letters that cannot have an individual dead-letter queue. It
 	// is set if and only if Queue is a template.
 	Shared string
+	// ActiveMQCause gives an expired dead letter the cause that ActiveMQ writes.
+	ActiveMQCause bool
 }
 
 // Keep selects the non-persistent messages that become dead letters.

@@ -15,7 +15,7 @@ import (
 )
 
 // fieldsWithoutKey lists the fields of a policy that only the setting "like" controls.
-var fieldsWithoutKey = []string{"RemoveIdleGroups", "DeadLetterTemporary", "DeadLetter.Shared"}
+var fieldsWithoutKey = []string{"RemoveIdleGroups", "DeadLetterTemporary", "DeadLetter.Shared", "DeadLetter.ActiveMQCause"}
 
 // A field without a key would be missing from the reference and from the comparison of the nodes' settings.
 func TestEveryFieldHasAKey(t *testing.T) {

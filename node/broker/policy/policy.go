@@ -159,6 +159,7 @@ func Like(broker string) (Policy, error) {
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
 		p.DeadLetter.NonPersistent = KeepNone
+		p.DeadLetter.ActiveMQCause = true
 		p.Redelivery.Nack = NackDeadLetter
 		p.Redelivery.Max = -1 // no limit
 		p.IgnorePriority = true
