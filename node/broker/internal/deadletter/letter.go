@@ -26,6 +26,9 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, redeliveries ui
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
 
+	if p.ActiveMQCause && cause.Expired() { // ActiveMQ has no other sign of an expiry, so applications search for these words
+		cause.Text = "java.lang.Throwable: Message Expired. Expiration:" + strconv.FormatInt(m.Deadline, 10)
+	}
 	dead.Headers = failureHeaders(from, m, redeliveries, cause, now)
 
 	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
