@@ -67,6 +67,7 @@ func (p *queueConsumer) admitOrThrottle() bool {
 	default:
 		p.unacked.throttled = true
 		p.sub.hub.throttled.add(p)
+		p.sub.hub.throttled.reportExhaustion(p)
 		return false
 	}
 	return true

@@ -1,11 +1,33 @@
 package dispatch
 
-import "time"
+import (
+	"time"
+
+	"baton/node/broker/internal/settings"
+)
 
 // SetPrefetch sets the maximum number of unacknowledged messages, capped at Config.PrefetchMax.
 // With 0, messages are delivered only in response to Pull.
-func (c *Subscription) SetPrefetch(n int) {
-	n = min(max(n, 0), c.hub.Config.PrefetchMax)
+func (c *Subscription) SetPrefetch(n int) { c.setLimit(min(max(n, 0), c.hub.Config.PrefetchMax)) }
+
+// SetJMSPrefetch is like SetPrefetch for a client that reports the messages that its application has received. received
+// is the number of those that are unacknowledged. They do not count toward the prefetch, so only memory limits a batch.
+// Neither argument may be negative.
+func (c *Subscription) SetJMSPrefetch(prefetch, received int) {
+	ahead := c.hub.Config.PrefetchMax
+	if ahead == settings.DefaultPrefetchMax {
+		ahead = max(ahead, prefetch/2+1) // the Java client reports nothing before it has received half of its prefetch
+	}
+	n := min(prefetch, ahead) + received
+	if n > ahead { // a client can report a message several times
+		unacked, _ := c.from.deliveryStats("")
+		n = min(n, unacked.count+ahead)
+	}
+	c.setLimit(n)
+}
+
+// setLimit sets the maximum number of unacknowledged messages.
+func (c *Subscription) setLimit(n int) {
 	previous := c.prefetch.Swap(int64(n))
 	if previous != int64(n) {
 		c.from.setPrefetch(n)

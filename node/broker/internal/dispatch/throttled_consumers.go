@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/broker/budget"
+	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/term"
 	"baton/node/pkg/sleep"
 )
@@ -62,6 +63,17 @@ func (t *throttledConsumers) mayBorrow(sub *Subscription) bool {
 func (t *throttledConsumers) borrow(size int) {
 	t.reserve.ForceAcquire(int64(size))
 	t.hasBorrowed.Store(true)
+}
+
+// reportExhaustion calls Subscription.OnBatchLimit if the throttled consumer p has used up the reserve in its turn.
+// The caller holds p.dispatcher.mu.
+func (t *throttledConsumers) reportExhaustion(p *queueConsumer) {
+	hasUsedReserve := t.holder.Load() == p.sub && p.unacked.borrowed > 0 && t.reserve.Used() >= t.reserve.Limit()
+	if hasUsedReserve && p.sub.OnBatchLimit != nil {
+		p.sub.OnBatchLimit(t.reserve.Errorf(
+			"%w: a consumer's %d unacknowledged messages reached the memory limit; commit or acknowledge them to receive more",
+			brokererr.ErrFull, p.unacked.count))
+	}
 }
 
 // endTurn ends the turn of sub, if it has the turn.
