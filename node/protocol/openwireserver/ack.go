@@ -83,11 +83,13 @@ func (c *conn) applyAck(co *consumer, ack *openwire.MessageAck, tx string) error
 	var err error
 	switch ack.AckType {
 	case ackDelivered:
+		co.openBatch()
 		co.extendPrefetch(int(max(ack.MessageCount, 0)))
 		err = c.sendResponse(&ack.BaseCommand)
 	case ackRedelivered:
 		err = c.sendResponse(&ack.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
+		co.batch.Store(batchNone)
 		// Shrink the prefetch before applying the acknowledgement, or credit would be freed twice.
 		co.extendPrefetch(-usedExtension(ack))
 		err = c.settleAckRange(co, ack)
