@@ -3,6 +3,7 @@ package shovel
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"sync"
 
@@ -119,7 +120,8 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	c := in.client
 	producer := in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
-	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
+	// ActiveMQ lets a connection consume only from temporary queues named CONNECTION:NUMBER.
+	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: fmt.Sprintf("%s:%d", c.ID().Value, producer.Value)}
 	// The response is ignored, because the query fails if the broker refuses the reply queue.
 	create := &openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}
 	if err := c.SendAsync(create, func(error) {}); err != nil {
