@@ -29,8 +29,9 @@ The command uses OpenWire, so a message keeps its ID, type, properties, original
 and redelivered flag. A Baton target does not apply its routes and expiry policies to migrated messages.
 If a queue has either and the target has a users file, the user needs the permission bypass for that queue.
 
-A message is acknowledged at the source after the target has stored it. The command reconnects after a
-failure, and you can run it again after it was stopped or killed. Baton discards duplicate messages within
+A message is acknowledged at the source after the target has confirmed that message. Each queue keeps its order.
+ActiveMQ receives one message at a time, so its disk and the network latency limit the rate. The command reconnects
+after a failure, and you can run it again after it was stopped or killed. Baton discards duplicate messages within
 its --dedup-window. ActiveMQ detects a duplicate only while the first copy is still in the queue.
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
@@ -96,7 +97,7 @@ func migrateCommand() *cobra.Command {
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "stop when no message arrives for this long; 0 means never")
-	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept a connection or to respond")
 	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false,
 		"only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
 	return c

@@ -30,6 +30,10 @@ const (
 // ErrRefused means that the broker responded with an exception. The connection remains usable.
 var ErrRefused = errors.New("rejected by the broker")
 
+// ErrTooLarge means that a command was not sent, because it exceeds the frame size limit that the broker
+// has announced. The connection remains usable.
+var ErrTooLarge = errors.New("the frame is too large")
+
 // errUntrusted means that the client rejected the broker's certificate or protocol.
 var errUntrusted = errors.New("TLS handshake failed")
 
@@ -58,6 +62,8 @@ type Client struct {
 	dec  *openwire.Decoder
 	done chan struct{}       // closed when the connection has ended
 	peer openwire.WireFormat // result of the wire format negotiation; constant after Dial
+
+	peerFrameMax int64 // the broker's frame size limit in bytes, or 0 if it has announced none; constant after Dial
 
 	brokerID  string        // broker ID from the first BrokerInfo command
 	announced chan struct{} // closed when brokerID is set
@@ -237,8 +243,19 @@ func (c *Client) negotiateWireFormat() error {
 	if !ok {
 		return fmt.Errorf("%w: the first command is not WireFormatInfo", openwire.ErrMalformed)
 	}
+	c.peerFrameMax = announcedFrameMax(info)
 	c.peer, err = openwire.Negotiate(info)
 	return err
+}
+
+// announcedFrameMax returns the frame size limit that a broker enforces, in bytes, or 0 if it announces none.
+func announcedFrameMax(info *openwire.WireFormatInfo) int64 {
+	properties, _ := primitive.ParseMap(info.Properties) // openwire.Negotiate reports malformed properties
+	if properties.Get("MaxFrameSizeEnabled") == false {  // older versions of ActiveMQ omit the property, and enforce the limit
+		return 0
+	}
+	limit, _ := properties.Get("MaxFrameSize").(int64)
+	return limit
 }
 
 // Shovel reports whether the broker has enabled the shovel extension.
@@ -276,7 +293,7 @@ func (c *Client) ProducerID(n int64) openwire.ProducerID {
 
 // SendAsync sends a command without waiting for a response. The optional done callback is called
 // once with nil, [ErrRefused] or the error that ended the connection. It must not block. If
-// SendAsync returns an error, the callback is not called.
+// SendAsync returns an error, such as [ErrTooLarge], the callback is not called.
 func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -288,6 +305,12 @@ func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	b.CommandID = c.lastCommandID
 	b.ResponseRequired = done != nil
 	c.out = openwire.Append(c.out[:0], cmd)
+	const lengthPrefix = 4 // bytes that do not count towards the limit
+	size := int64(len(c.out) - lengthPrefix)
+	if c.peerFrameMax > 0 && size > c.peerFrameMax {
+		c.out = nil
+		return fmt.Errorf("%w: it has %d bytes, and the broker's limit is %d bytes", ErrTooLarge, size, c.peerFrameMax)
+	}
 	if done != nil {
 		c.waiting[c.lastCommandID] = done
 	}
@@ -303,8 +326,8 @@ func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	return nil
 }
 
-// Request sends a command and waits for its response. It returns [ErrRefused], the error that ended
-// the connection or the context's error.
+// Request sends a command and waits for its response. It returns [ErrRefused], [ErrTooLarge], the
+// error that ended the connection or the context's error.
 func (c *Client) Request(ctx context.Context, cmd openwire.Command) error {
 	answer := make(chan error, 1)
 	if err := c.SendAsync(cmd, func(err error) { answer <- err }); err != nil {

@@ -22,6 +22,8 @@ const (
 // ErrUnreachable means that no OpenWire broker accepted a connection within [Endpoint.Timeout].
 var ErrUnreachable = errors.New("cannot connect")
 
+var errTimeout = errors.New("timed out waiting for a response")
+
 // OpenWireCopy is a message copy delivered over OpenWire. Its Queue field names the target queue.
 type OpenWireCopy = Copy[*openwire.MessageDispatch]
 
@@ -63,7 +65,7 @@ func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f
 	defer stopAbort()
 	err := f(ctx)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("timed out waiting for a response from %s", e)
+		return fmt.Errorf("%w from %s", errTimeout, e)
 	}
 	return err
 }
@@ -71,8 +73,9 @@ func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f
 // awaitRetry pauses and returns nil if the caller should reconnect after an error. Otherwise it
 // returns the error to report. The failure count includes the current failure.
 func (e *Endpoint) awaitRetry(ctx context.Context, err error, failures int) error {
+	refused := errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, openwireclient.ErrTooLarge)
 	switch {
-	case errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
+	case refused || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
 		return err
 	case failures >= reconnectLimit:
 		return fmt.Errorf("%d consecutive connections failed: %w", failures, err)

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Time limits after cancellation: shutdownGrace for the current batch, and checkGrace for the
-	// backlog check.
+	// Time limits after cancellation: shutdownGrace for storing the current batch and again for
+	// acknowledging it, and checkGrace for the backlog check.
 	shutdownGrace = 5 * time.Second
 	checkGrace    = 10 * time.Second
 	// finalWait is how long Run waits for late messages before it ends.
@@ -119,13 +119,12 @@ func (s *shovel[M]) countReached() bool {
 	return s.opts.Count > 0 && s.result.Stored >= s.opts.Count
 }
 
-// run transfers batches until the transfer is complete, an error occurs or ctx ends. After ctx has
-// ended, the current batch has shutdownGrace to complete.
+// run transfers batches until the transfer is complete, an error occurs or ctx ends.
 func (s *shovel[M]) run(ctx context.Context) error {
-	transferCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cancel) })
-	defer stop()
+	storeCtx, releaseStore := withGrace(ctx)
+	defer releaseStore()
+	ackCtx, releaseAck := withGrace(storeCtx) // a slow target may confirm only a part of the batch in time
+	defer releaseAck()
 	for ctx.Err() == nil {
 		batch, err := s.nextBatch(ctx)
 		if ctx.Err() != nil {
@@ -134,11 +133,21 @@ func (s *shovel[M]) run(ctx context.Context) error {
 		if err != nil || len(batch) == 0 {
 			return err
 		}
-		if err := s.transferBatch(transferCtx, batch); err != nil {
+		if err := s.transferBatch(storeCtx, ackCtx, batch); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// withGrace returns a context that ends shutdownGrace after ctx.
+func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	graceCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cancel) })
+	return graceCtx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // nextBatch receives the next batch from the source. It returns an empty batch when the transfer is
@@ -179,10 +188,10 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 
 // transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored, even
 // after an error. It records an acknowledgement in doubt in s.ackInDoubt instead of returning an error.
-func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
+func (s *shovel[M]) transferBatch(storeCtx, ackCtx context.Context, batch []Copy[M]) error {
 	unstored, transferErr := s.selectUnstored(batch)
 	if len(unstored) > 0 {
-		if err := s.storeCopies(ctx, unstored); err != nil {
+		if err := s.storeCopies(storeCtx, unstored); err != nil {
 			transferErr = err
 		}
 	}
@@ -193,7 +202,7 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	if len(stored) == 0 {
 		return transferErr
 	}
-	err := s.source.Ack(ctx, stored)
+	err := s.source.Ack(ackCtx, stored)
 	if errors.Is(err, ErrAckInDoubt) {
 		s.ackInDoubt = true
 		err = nil

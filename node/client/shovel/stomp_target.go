@@ -50,7 +50,11 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 	t.warnOnce(ctx, peer)
 
-	stream := c.NewStream(len(copies) + 1) // the window exceeds the batch, so only Flush blocks
+	window := len(copies) + 1 // the window exceeds the batch, so only Flush blocks
+	if isActiveMQ(peer) {
+		window = 1 // a later send could overtake one that waits for memory; see [OpenWireTarget]
+	}
+	stream := c.NewStream(window)
 	for _, item := range copies {
 		contentType := item.Message.Get("content-type")
 		headers := sendHeaders(item, peer.Shovel)
