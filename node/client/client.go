@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -83,6 +84,9 @@ type Peer struct {
 	Shovel     bool   // the server has enabled the shovel extension
 	Connection int    // sequence number of the connection, starting at 1
 }
+
+// IsActiveMQ reports whether the server is ActiveMQ Classic.
+func (p Peer) IsActiveMQ() bool { return strings.HasPrefix(strings.ToLower(p.Software), "activemq/") }
 
 // Peer waits for a connection, like [Client.Wait], and returns information about the server.
 func (c *Client) Peer(ctx context.Context) (Peer, error) {

@@ -32,8 +32,8 @@ type Receipt struct {
 //   - [ErrInDoubt]: the message may or may not be stored.
 //
 // With [Config.Resend], Send retries an in-doubt message with the same [DedupHeader] until ctx
-// ends. A queue stores the message once, but topic subscribers may receive it twice. To retry
-// safely after Send has failed, the caller must set its own DedupHeader.
+// ends. ActiveMQ gets at most ten attempts. A queue stores the message once, but topic
+// subscribers may receive it twice. To retry safely after Send has failed, the caller must set its own DedupHeader.
 func (c *Client) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	if c.cfg.Resend {
 		headers = c.withDedupID(headers)
@@ -68,10 +68,21 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 	return headers
 }
 
-// resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed. The
-// headers must contain a DedupHeader. inDoubtErr is the error of the previous attempt.
+// activeMQAttemptsMax is how often a message is sent to ActiveMQ, which closes the connection at each attempt if the
+// message exceeds its frame size limit.
+const activeMQAttemptsMax = 10
+
+// resendInDoubt resends a message until its outcome is known, ctx ends, the client is closed or activeMQAttemptsMax
+// is reached. The headers must contain a DedupHeader. inDoubtErr is the error of the previous attempt.
 func (c *Client) resendInDoubt(ctx context.Context, inDoubtErr error, m outgoingMessage) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
+		if attempts > activeMQAttemptsMax {
+			peer, err := c.Peer(ctx)
+			if err == nil && peer.IsActiveMQ() {
+				return Receipt{}, fmt.Errorf("%d attempts failed, so the message may exceed the broker's frame size limit: %w",
+					activeMQAttemptsMax, inDoubtErr)
+			}
+		}
 		if c.cfg.OnRetry != nil {
 			c.cfg.OnRetry(inDoubtErr)
 		}

@@ -165,7 +165,7 @@ func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 
 // warnAboutTypes warns once if an export receives a message from ActiveMQ.
 func (s *STOMPSource) warnAboutTypes(peer client.Peer) {
-	if s.Export && isActiveMQ(peer) && !s.warnedTypes {
+	if s.Export && peer.IsActiveMQ() && !s.warnedTypes {
 		s.warnedTypes = true
 		s.warn(fmt.Sprintf("%s delivers JMS properties as strings, so the export lacks their types. "+
 			"\"baton queue migrate\" keeps them.", peer.Address))
@@ -238,14 +238,10 @@ func missingBody(m *client.Message) string {
 	textOnly := fromSTOMPProducer && m.Get("transformation") == ""
 	_, hasLength := m.Lookup("content-length")
 	looksLikeEmptyText := len(m.Body) == 0 && !hasLength
-	if looksLikeEmptyText && !textOnly && isActiveMQ(m.Peer()) {
+	if looksLikeEmptyText && !textOnly && m.Peer().IsActiveMQ() {
 		return "its body is empty, and ActiveMQ omits the body of a JMS map, stream, object or blob message over STOMP"
 	}
 	return ""
-}
-
-func isActiveMQ(p client.Peer) bool {
-	return strings.HasPrefix(strings.ToLower(p.Software), "activemq/")
 }
 
 // Ack implements [Source]. It waits for the receipts. It fails if the source has confirmed no
@@ -336,7 +332,7 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 		}
 		if !peer.Shovel {
 			isBaton := strings.HasPrefix(strings.ToLower(peer.Software), "baton")
-			canBrowse := isActiveMQ(peer) || (isBaton && !q.Pattern)
+			canBrowse := peer.IsActiveMQ() || (isBaton && !q.Pattern)
 			if !canBrowse {
 				return Backlog{Unchecked: []string{"The source does not report whether messages are left."}}, nil
 			}

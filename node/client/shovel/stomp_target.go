@@ -51,7 +51,7 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	t.warnOnce(ctx, peer)
 
 	window := len(copies) + 1 // the window exceeds the batch, so only Flush blocks
-	if isActiveMQ(peer) {
+	if peer.IsActiveMQ() {
 		window = 1 // a later send could overtake one that waits for memory; see [OpenWireTarget]
 	}
 	stream := c.NewStream(window)

@@ -32,6 +32,7 @@ type fakeActiveMQ struct {
 	waits      map[string]time.Duration // how long a send waits, by body
 	resets     bool                     // the broker closes the connection at its second send
 	backlog    []string                 // bodies that a STOMP subscription receives
+	oversized  string                   // body at which the broker closes a STOMP connection
 
 	mu     sync.Mutex
 	stored []string // bodies, in the order of the queue
@@ -117,6 +118,9 @@ func (b *fakeActiveMQ) serveSTOMP(conn net.Conn) {
 		receipt := []byte("RECEIPT\nreceipt-id:" + f.Get("receipt") + "\n\n\x00")
 		switch f.Command {
 		case stomp.CmdSend:
+			if string(f.Body) == b.oversized {
+				return
+			}
 			b.store(conn, string(f.Body), receipt)
 		case stomp.CmdConnect, stomp.CmdStomp:
 			conn.Write([]byte("CONNECTED\nversion:1.2\nserver:ActiveMQ/6.3.1\n\n\x00"))
@@ -210,18 +214,33 @@ func TestOpenWireTargetResendsOnlyUnconfirmedMessages(t *testing.T) {
 	})
 }
 
+// forward transfers the backlog to the queue over STOMP.
+func (b *fakeActiveMQ) forward(t *testing.T) error {
+	c, err := client.New(client.Config{Addresses: []string{listen(t, b.serveSTOMP)}, Dial: memnet.For(t).Dial, Shovel: true})
+	require.NoError(t, err)
+	defer c.Close()
+	source := &STOMPSource{Client: c, Destination: "/queue/old"}
+	defer source.Close()
+	target := &STOMPTarget{Clients: []*client.Client{c}, Destination: "/queue/orders"}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	_, err = Run(ctx, source, target, Options{Count: len(b.backlog)})
+	return err
+}
+
 func TestSTOMPTargetKeepsTheOrderWhileASendWaits(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		b := &fakeActiveMQ{waits: map[string]time.Duration{"b": time.Second}, backlog: []string{"a", "b", "c"}}
-		c, err := client.New(client.Config{Addresses: []string{listen(t, b.serveSTOMP)}, Dial: memnet.For(t).Dial, Shovel: true})
-		require.NoError(t, err)
-		defer c.Close()
-		source := &STOMPSource{Client: c, Destination: "/queue/old"}
-		defer source.Close()
-		target := &STOMPTarget{Clients: []*client.Client{c}, Destination: "/queue/orders"}
-		_, err = Run(t.Context(), source, target, Options{Count: len(b.backlog)})
-		require.NoError(t, err)
+		require.NoError(t, b.forward(t))
 		require.Equal(t, b.backlog, b.queue())
+	})
+}
+
+func TestSTOMPTargetNamesAMessageThatEndsEachConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		b := &fakeActiveMQ{oversized: "b", backlog: []string{"a", "b", "c"}}
+		require.Regexp(t, "message b, which stays in the queue: .* frame size limit", b.forward(t))
+		require.Equal(t, []string{"a"}, b.queue())
 	})
 }
 
