@@ -15,6 +15,7 @@ func TestComposeFollowsCluster(t *testing.T) {
 	for layout, parts := range map[string][]string{
 		"--nodes n1=a --zk a":                         {"up -d n1 zk1 # on a\n"},
 		"--nodes n1=a,n2=b,n3=c,n4=d,n5=e --zk c,d,e": {"up -d n1 # on a\n", "up -d n5 zk3 # on e\n"},
+		"--nodes c=a --zk a":                          {`{type: volume, source: "c", target: /var/lib/baton}`},
 		"--nodes n1=a,n2=b --zk x":                    {"up -d n1 # on a\n", "up -d zk1 # on x\n"},
 		"--nodes 1=fd00::1 --zk [fd00::1]:2181":       {`  "1":`, "server.1=[fd00::1]:2888:3888;[fd00::1]:2181\n"},
 	} {

@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"fmt"
 	"path"
 	"regexp"
 	"strings"
@@ -33,14 +34,14 @@ func TestComposeEnsembleAdmitsOnlyItsServers(t *testing.T) {
 	var file struct {
 		Services map[string]struct {
 			Environment map[string]string
-			Volumes     []string
+			Volumes     []any
 		}
 	}
 	text := mustRun(t, DeployCommand(), "compose --cluster prod")
 	require.NoError(t, yaml.Unmarshal([]byte(text), &file))
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
 		service := file.Services[name]
-		mount := regexp.MustCompile(`(\S+):(\S+):ro`).FindStringSubmatch(strings.Join(service.Volumes, " "))
+		mount := regexp.MustCompile(`(\S+):(\S+):ro`).FindStringSubmatch(fmt.Sprint(service.Volumes[0]))
 		require.NotNil(t, mount, "%s mounts no certificate", name)
 		requireClosedEnsemble(t, service.Environment["ZOO_CFG_EXTRA"], mount[1], mount[2])
 	}
