@@ -11,6 +11,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/broker/policy"
 	"baton/node/pkg/bytesize"
+	"baton/node/pkg/textfile"
 )
 
 // ConfigFile is the file from which a node reloads Config.StoreLimit and the queue limits in Config.Policies.
@@ -116,7 +117,7 @@ func readConfigFile(path string) fileContent {
 	if err == nil && !info.Mode().IsRegular() {
 		return fileContent{err: path + " is not a regular file"}
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadRaw(path)
 	if err != nil {
 		return fileContent{err: err.Error()}
 	}

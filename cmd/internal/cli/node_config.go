@@ -14,6 +14,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/listener"
 	"baton/node/pkg/strictyaml"
+	"baton/node/pkg/textfile"
 )
 
 // nodeConfigFlag is the value of --config in commands that connect to a cluster. It names the
@@ -162,7 +163,7 @@ func connectionFlagValues(fs *pflag.FlagSet, settings map[string]string) map[str
 
 // readSettings returns the top-level values of the file, with relative paths resolved.
 func (c *nodeConfigFlag) readSettings() (map[string]string, error) {
-	text, err := os.ReadFile(c.path)
+	text, err := textfile.ReadRaw(c.path)
 	if err != nil {
 		return nil, errors.Unwrap(err) // the caller adds the path
 	}

@@ -12,6 +12,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/pkg/strictyaml"
+	"baton/node/pkg/textfile"
 )
 
 // BindSettings lets environment variables set the flags that [ReadsEnv] allows, such as
@@ -141,7 +142,7 @@ func resolvePathSetting(file, key, value string) string {
 // ApplyConfigFile sets the flags from the file of --config, and ignores the environment. The flag
 // --config must be a [ConfigFile].
 func ApplyConfigFile(fs *pflag.FlagSet, path string) error {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadRaw(path)
 	if err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ var relativePathFlags = []string{
 
 // load reads the file and applies its settings to the flags that are not already set.
 func (c *ConfigFile) load(fs *pflag.FlagSet, alreadySet map[string]bool) error {
-	text, err := os.ReadFile(c.path)
+	text, err := textfile.ReadRaw(c.path)
 	if err != nil {
 		return fmt.Errorf("cannot read --config: %w", err)
 	}

@@ -238,7 +238,7 @@ func (r *caRotation) hasPreviousStep(id string, s adminapi.Security) bool {
 	case setupcmd.RemoveOldCA:
 		return s.Issuer == certs.KeyID(r.files.Signer())
 	case setupcmd.VerifyNewCA:
-		nodeCAs, _ := certs.ReadCertificates(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
+		nodeCAs, _ := certs.ReadCAs(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
 		allowed := r.files.Current.With(nodeCAs).Without(r.files.Old).KeyIDs()
 		isUnexpected := func(ca string) bool { return !slices.Contains(allowed, ca) }
 		return !slices.ContainsFunc(s.Trusted, isUnexpected)

@@ -19,6 +19,7 @@ import (
 	"baton/cmd/internal/setupcmd"
 	"baton/node/adminapi"
 	"baton/node/pkg/atomicfile"
+	"baton/node/pkg/textfile"
 	"baton/zkclient"
 )
 
@@ -115,7 +116,7 @@ func (r *passwordRotation) load(ctx context.Context) error {
 	}
 	// A node that is not a member may still have a current password.
 	r.exposed = slices.ContainsFunc(r.obsolete, func(file string) bool {
-		text, _ := os.ReadFile(file)
+		text, _ := textfile.Read(file)
 		return strings.Contains(string(text), r.passwords[0])
 	})
 	return nil
@@ -141,7 +142,7 @@ func (r *passwordRotation) checkPasswords(contents []zkclient.Passwords) error {
 
 // readPasswordFile returns the ZooKeeper passwords in a file. A missing file counts as an empty file.
 func readPasswordFile(file string) (zkclient.Passwords, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -252,7 +253,7 @@ func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string)
 	content := []byte(strings.Join(r.passwords, "\n") + "\n")
 	changed := len(r.obsolete) > 0
 	for _, file := range r.files {
-		before, _ := os.ReadFile(file) // a missing file counts as changed
+		before, _ := textfile.ReadRaw(file) // a missing file counts as changed
 		changed = changed || !bytes.Equal(before, content)
 		if err := atomicfile.WriteFile(file, content); err != nil {
 			return fmt.Errorf("cannot write %s: %w; correct the error and run the command again", file, err)

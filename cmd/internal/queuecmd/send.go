@@ -1,8 +1,6 @@
 package queuecmd
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -24,14 +22,12 @@ import (
 	"baton/node/client"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfile"
 	"baton/zkclient/group"
 )
 
 // windowMax is the maximum value of --window. The stream separately limits the unconfirmed bytes.
 const windowMax = 10000
-
-// lineMax bounds one line of standard input, which becomes one message.
-const lineMax = broker.BodyMax + len("\r\n")
 
 // clientFlags holds the connection flags of the STOMP commands. They select a cluster through
 // discovery, or any broker by its URI.
@@ -529,18 +525,14 @@ func (s *sender) sendStdin(cmd *cobra.Command, in io.Reader) error {
 
 // sendLines sends each line as a message, and waits for all confirmations.
 func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
-	scanner := bufio.NewScanner(in)
-	scanner.Buffer(make([]byte, 0, 64<<10), lineMax)
-	for scanner.Scan() {
-		if err := s.send(ctx, bytes.Clone(scanner.Bytes()), s.headers); err != nil {
+	for line, err := range textfile.Lines(in, broker.BodyMax) {
+		if err != nil {
+			flushErr := s.withinTimeout(ctx, s.stream.Flush)
+			return cmp.Or(flushErr, fmt.Errorf("cannot read standard input after %d messages: %w", s.stream.Sent(), err))
+		}
+		if err := s.send(ctx, line, s.headers); err != nil {
 			return err
 		}
 	}
-	if err := s.withinTimeout(ctx, s.stream.Flush); err != nil {
-		return err
-	}
-	if err := scanner.Err(); err != nil {
-		return fmt.Errorf("cannot read standard input after %d messages: %w", s.stream.Sent(), err)
-	}
-	return nil
+	return s.withinTimeout(ctx, s.stream.Flush)
 }

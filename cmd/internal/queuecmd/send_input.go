@@ -1,10 +1,8 @@
 package queuecmd
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/broker"
 	"baton/node/client/export"
+	"baton/node/pkg/textfile"
 )
 
 // exportLineMax bounds one line of --load. JSON needs up to six bytes for each byte of a body.
@@ -111,28 +110,33 @@ func (s *sender) sendAll(ctx context.Context, r io.Reader, count int) error {
 // load sends the exported messages in r, and waits for all confirmations. It skips blank lines, and stops at
 // the first line that is invalid or that the broker rejects.
 func (s *sender) load(ctx context.Context, r io.Reader) error {
-	scanner := bufio.NewScanner(r)
-	scanner.Buffer(nil, exportLineMax)
 	var lineOf []int // line number of each message that was passed to the stream
-	var inputErr, sendErr error
-	number := 1
-	for ; sendErr == nil && scanner.Scan(); number++ {
-		if len(bytes.TrimSpace(scanner.Bytes())) == 0 {
+	var err, sendErr error
+	number := 0
+	for line, readErr := range textfile.Lines(r, exportLineMax) {
+		number++
+		if readErr != nil {
+			err = readErr
+			break
+		}
+		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
 		var m export.Message
-		m, inputErr = s.parseExported(ctx, scanner.Bytes())
-		if inputErr != nil {
+		m, err = s.parseExported(ctx, line)
+		if err != nil {
 			break
 		}
 		lineOf = append(lineOf, number)
 		sendErr = s.send(ctx, m.Body, m.Headers)
+		if sendErr != nil {
+			break
+		}
 	}
 	if sendErr == nil {
 		sendErr = s.withinTimeout(ctx, s.stream.Flush)
 	}
 
-	err := errors.Join(inputErr, scanner.Err())
 	if sendErr != nil {
 		err = sendErr
 		number = lineOf[s.stream.Sent()]

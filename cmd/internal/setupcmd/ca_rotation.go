@@ -80,7 +80,7 @@ func listCertified(dir string) (list []certified) {
 func OpenCARotation(dir string) (*CARotation, error) {
 	r := &CARotation{dir: dir, holders: listCertified(dir)}
 	var err error
-	r.Current, err = certs.ReadCertificates(certs.FilesIn(dir).CA)
+	r.Current, err = certs.ReadCAs(certs.FilesIn(dir).CA)
 	if err != nil || len(r.holders) == 0 {
 		return nil, cli.UsageError("%s lacks a readable ca.crt or the certificates of the nodes: "+
 			"specify the directory that baton cluster init created", dir)
@@ -258,7 +258,7 @@ func (r *CARotation) writeTrust(step CAStep) error {
 
 // updateCAFile gives ca.crt in dir the CAs that it has after step. It keeps all unrelated CAs.
 func (r *CARotation) updateCAFile(dir string, step CAStep) error {
-	before, err := certs.ReadCertificates(certs.FilesIn(dir).CA)
+	before, err := certs.ReadCAs(certs.FilesIn(dir).CA)
 	if err != nil {
 		return fmt.Errorf("%w; replace the file with %s, and run the command again", err, certs.FilesIn(r.dir).CA)
 	}
@@ -468,7 +468,7 @@ func (r *CARotation) OldContexts() (list []OldContext) {
 	}
 	ownServers := r.ZooKeeperServers()
 	for _, c := range r.listContexts() {
-		trusted, _ := certs.ReadCertificates(certs.FilesIn(c.dir).CA) // an unreadable file trusts nothing
+		trusted, _ := certs.ReadCAs(certs.FilesIn(c.dir).CA) // an unreadable file trusts nothing
 		old := OldContext{
 			Name:     filepath.Base(c.dir),
 			Identity: c.name,

@@ -3,7 +3,6 @@ package setupcmd
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/pkg/strictyaml"
+	"baton/node/pkg/textfile"
 )
 
 const contextHelp = `A context holds the addresses and credentials of one cluster. baton cluster init
@@ -57,7 +57,7 @@ func (c *contextInfo) load() error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(filepath.Join(dir, c.Name, cli.SettingsName))
+	text, err := textfile.ReadRaw(filepath.Join(dir, c.Name, cli.SettingsName))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/node/pkg/strictyaml"
+	"baton/node/pkg/textfile"
 	"baton/node/znode"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
@@ -424,7 +424,7 @@ func publishedAddresses(settings map[string]string) listener.Addresses {
 
 // readSettings returns the flag values in a node configuration file.
 func readSettings(path string) (map[string]string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadRaw(path)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/listener"
 	"baton/node/pkg/strictyaml"
+	"baton/node/pkg/textfile"
 )
 
 // nodeFile edits the top-level keys of a node's configuration file. It keeps the other keys and
@@ -46,7 +46,7 @@ func parseNodeFile(text []byte) (*nodeFile, error) {
 func readNodeFile(dir string) (f *nodeFile, settings map[string]string, err error) {
 	const unreadable = "cannot read the node's configuration %s: %w"
 	path := filepath.Join(dir, cli.SettingsName)
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadRaw(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf(unreadable, path, err)
 	}

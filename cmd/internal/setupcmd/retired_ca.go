@@ -25,7 +25,7 @@ func RetiredCAWarning(dir string) string {
 		if saved.name.Cluster != r.Cluster || r.Current.With(r.Old).Signed(saved.chain) {
 			continue
 		}
-		trusted, _ := certs.ReadCertificates(certs.FilesIn(saved.dir).CA) // an unreadable file has no issuer
+		trusted, _ := certs.ReadCAs(certs.FilesIn(saved.dir).CA) // an unreadable file has no issuer
 		contextIsOlder := slices.ContainsFunc(certs.CASet(trusted).IssuersOf(saved.chain), r.isRetired)
 		if contextIsOlder {
 			continue

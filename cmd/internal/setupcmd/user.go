@@ -1,11 +1,8 @@
 package setupcmd
 
 import (
-	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -18,6 +15,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/auth"
 	"baton/node/broker/destination"
+	"baton/node/pkg/textfile"
 )
 
 const userLong = `Manage the users file that baton node run --users reads. It holds each user's
@@ -157,7 +155,7 @@ func removeUser(cmd *cobra.Command, file, name string) error {
 		return auth.RecordRemoval(text, name, time.Now())
 	}
 	describe := func() (cli.Effect, error) {
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadRaw(file)
 		if err != nil {
 			return cli.Effect{}, err
 		}
@@ -296,11 +294,13 @@ func setPassword(cmd *cobra.Command, file, name string, ownPasscode bool, change
 // one line.
 func promptPassword(cmd *cobra.Command) (string, error) {
 	if !cli.IsTerminal(cmd.InOrStdin()) {
-		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("cannot read the password: %w", err)
+		for line, err := range textfile.Lines(cmd.InOrStdin(), textfile.SizeMax) {
+			if err != nil {
+				return "", fmt.Errorf("cannot read the password: %w", err)
+			}
+			return strings.TrimRight(string(line), "\r"), nil
 		}
-		return strings.TrimRight(line, "\r\n"), nil
+		return "", nil
 	}
 	var typed [2]string
 	for i, prompt := range []string{"Password: ", "Repeat the password: "} {

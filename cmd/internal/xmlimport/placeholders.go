@@ -13,6 +13,8 @@ import (
 
 	"github.com/magiconair/properties"
 	"golang.org/x/text/encoding/charmap"
+
+	"baton/node/pkg/textfile"
 )
 
 // Limits on placeholders.
@@ -68,7 +70,7 @@ func (c *converter) definePlaceholders() error {
 		if err != nil {
 			return describeReadError(path, err)
 		}
-		file, err := parseProperties(path, data, properties.UTF8)
+		file, err := parseProperties(path, textfile.Decode(data), properties.UTF8)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,6 +84,7 @@ func TestChainInUse(t *testing.T) {
 	briefRoot := r.sign(t, r, 2)
 	briefInter := r.sign(t, i, 2)
 	briefOld := old.sign(t, old, 2)
+	const unparsable = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n"
 	const ownLeaf = "leaf CN=n1 in tls.crt"
 	for _, c := range []struct{ name, cert, ca, expiring, err string }{
 		{"leaf", leaf + inter, root, ownLeaf, ""},
@@ -117,6 +119,10 @@ func TestChainInUse(t *testing.T) {
 			"",
 		},
 		{"byte order marks", "\ufeff" + leaf + "\ufeff" + inter, "\ufeff" + root, ownLeaf, ""},
+		{"unparsable root in ca.crt", leaf + inter, unparsable + root, ownLeaf, ""},
+		{"only an unparsable root", leaf + inter, unparsable, "", "cannot parse certificate 1"},
+		{"unparsable certificate in tls.crt", leaf + unparsable + inter, root, "", "cannot parse certificate 2"},
+		{"UTF-16", leaf + inter, "\xff\xfe" + strings.Join(strings.Split(root, ""), "\x00") + "\x00", ownLeaf, ""},
 		{"missing intermediate", leaf, root, "", `by "issuing"; either the CA is wrong, or that intermediate CA is missing`},
 		{
 			"expired intermediate",

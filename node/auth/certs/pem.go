@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"baton/node/pkg/escape"
+	"baton/node/pkg/textfile"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 type file struct{ path, text string }
 
 // readFile reads a file. An empty path yields the zero file.
-func readFile(path string) (file, error) { return readFileWith(os.ReadFile, path) }
+func readFile(path string) (file, error) { return readFileWith(textfile.Read, path) }
 
 // readFileWith is like readFile, but gets the content from `read`.
 func readFileWith(read func(string) ([]byte, error), path string) (file, error) {
@@ -88,6 +89,30 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 		return nil, err
 	}
 	return f.parseCertificates()
+}
+
+// ReadCAs is like [ReadCertificates] for a file of trusted CAs. It omits the certificates that it cannot parse.
+func ReadCAs(path string) ([]*x509.Certificate, error) {
+	f, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return f.parseCAs()
+}
+
+// parseCAs is like parseCertificates, but omits the certificates that it cannot parse, unless none remains. Public
+// bundles have old roots that Go rejects, for example because of a negative serial number.
+func (f file) parseCAs() (list []*x509.Certificate, err error) {
+	for _, block := range f.blocks() {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && block.Type == pemCertificate {
+			list = append(list, c)
+		}
+	}
+	if len(list) == 0 {
+		return f.parseCertificates() // explains what the file contains
+	}
+	return list, nil
 }
 
 // parseCertificates returns at least one certificate, or an error.
@@ -186,8 +211,6 @@ const (
 	pkcs12Version = "\x02\x01\x03\x30" // the integer 3, followed by a sequence
 	jksMagic      = "\xfe\xed\xfe\xed"
 	jceksMagic    = "\xce\xce\xce\xce"
-	utf16LEBOM    = "\xff\xfe"
-	utf16BEBOM    = "\xfe\xff"
 )
 
 // expectedBlock is the kind of PEM block that a file should contain.
@@ -265,8 +288,6 @@ func (f file) detectContainer(wantKey bool) (format, command string) {
 			extract += " -legacy"
 		}
 		return "a PKCS#12 keystore", "openssl pkcs12 " + extract + " -in IN -out OUT"
-	case strings.HasPrefix(head, utf16LEBOM), strings.HasPrefix(head, utf16BEBOM):
-		return "UTF-16 text with a byte order mark (BOM)", "(umask 077 && iconv -f UTF-16 -t UTF-8 IN > OUT)"
 	case bytes.Contains(decoded, []byte(pemBegin)):
 		return "base64-encoded, like a value in a Kubernetes Secret", "(umask 077 && base64 -d < IN > OUT)"
 	}

@@ -74,7 +74,6 @@ func TestUnusableFiles(t *testing.T) {
 		{"DER PKCS#7", pkcs7 + " -outform DER && mv p7 tls.crt", "PKCS#7", true},
 		{"trusted certificate", "openssl x509 -in ca.crt -addtrust serverAuth -out c && mv c ca.crt", "TRUSTED CERTIFICATE", true},
 		{"OpenSSH key", "ssh-keygen -p -N '' -f tls.key", "OpenSSH private key", true},
-		{"UTF-16", "iconv -f UTF-8 -t UTF-16 tls.key > k && cat k > tls.key", "UTF-16", true},
 		{"base64", "base64 < tls.crt > c && mv c tls.crt", "base64", true},
 		{"indented", "sed 's/^/  /' tls.crt > c && mv c tls.crt", "indented", true},
 		{"missing line break", `printf %s%s "$(cat leaf)" "$(cat inter)" > tls.crt`, "missing a line break", true},
@@ -91,7 +90,7 @@ func TestUnusableFiles(t *testing.T) {
 				batontest.Long(t, "starts Java processes")
 			}
 			t.Parallel()
-			for _, tool := range []string{"openssl", "keytool", "ssh-keygen", "iconv"} {
+			for _, tool := range []string{"openssl", "keytool", "ssh-keygen"} {
 				if strings.Contains(c.damage, tool) {
 					certstest.SkipWithout(t, tool)
 				}
