@@ -289,7 +289,7 @@ func SendCommand() *cobra.Command {
 	f := clientFlags{resend: true}
 	var input sendInput
 	var contentType string
-	var headers map[string]string
+	headers := headerFlag{}
 	var window int
 	var nonPersistent bool
 	c := &cobra.Command{
@@ -359,7 +359,7 @@ func SendCommand() *cobra.Command {
 	f.addFlags(c)
 	input.addFlags(c)
 	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content `type` of the messages")
-	c.Flags().StringToStringVar(&headers, "header", nil, "message header as `name=value`; can be repeated")
+	c.Flags().Var(headers, "header", "message header as `name=value`; can be repeated")
 	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
 	c.Flags().BoolVar(&nonPersistent, "non-persistent", false, "send non-persistent messages")
 	return c
@@ -380,12 +380,12 @@ func checkHeaderNames(headers map[string]string) error {
 
 // headersFromFlags returns the headers that the flags of "send" set. A content type from --header takes
 // precedence over contentType, which may be "".
-func headersFromFlags(headerFlag map[string]string, contentType string, nonPersistent bool) map[string]string {
+func headersFromFlags(given headerFlag, contentType string, nonPersistent bool) map[string]string {
 	headers := map[string]string{}
 	if contentType != "" {
 		headers["content-type"] = contentType
 	}
-	maps.Copy(headers, headerFlag)
+	maps.Copy(headers, given)
 	if nonPersistent {
 		headers["persistent"] = "false"
 	}
