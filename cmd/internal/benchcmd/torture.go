@@ -84,7 +84,7 @@ repeat the round, and the data directory.`,
 	flags.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
 	flags.IntVar(&cfg.Subscriptions, "subscriptions", 0,
 		"add this many durable subscriptions to one topic, to test wide fan-out; 0 means none")
-	flags.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
+	flags.Var((*cli.ListText)(&faults), "fault", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
 	flags.BoolVar(&storageFaults, "storage-faults", true,
 		"include bit flips, lost segments and rolled-back directories in random plans")
 	flags.StringVar(&cfg.Cluster.DataDir, "data-dir", "",

@@ -30,8 +30,8 @@ func SectionOf(f *pflag.Flag) string {
 	return ""
 }
 
-// CommaList is a flag value that holds a comma-separated list. Repeating the flag replaces the
-// list.
+// CommaList is a flag value that holds a comma-separated list. The repetitions of the flag
+// arrive as one value.
 type CommaList []string
 
 func (l *CommaList) String() string { return strings.Join(*l, ",") }
@@ -47,5 +47,18 @@ func (l *CommaList) Set(s string) error {
 			*l = append(*l, item)
 		}
 	}
+	return nil
+}
+
+// ListText is like [CommaList] for a list that the command parses itself.
+type ListText string
+
+func (l *ListText) String() string { return string(*l) }
+
+func (l *ListText) Type() string { return "list" }
+
+// Set replaces the text, and never fails.
+func (l *ListText) Set(s string) error {
+	*l = ListText(s)
 	return nil
 }

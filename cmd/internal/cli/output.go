@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/charmbracelet/x/term"
@@ -42,6 +43,7 @@ func (o *output) String() string { return o.format }
 func (o *output) Type() string   { return "format" }
 
 func (o *output) Set(s string) error {
+	s = strings.ToLower(s)
 	if s != formatText && s != formatJSON {
 		return errors.New("use text or json")
 	}

@@ -256,7 +256,7 @@ func (c *ConfigFile) setFlag(fs *pflag.FlagSet, s strictyaml.Setting, alreadySet
 	if alreadySet[s.Key] {
 		return nil
 	}
-	value = resolvePathSetting(c.path, s.Key, value)
+	value = resolvePathSetting(c.path, s.Key, NormalizeValue(fs.Lookup(s.Key), value))
 	if err := fs.Set(s.Key, value); err != nil {
 		return strictyaml.Errorf(s.Line, "%w", err)
 	}

@@ -16,10 +16,12 @@ import (
 
 // CheckFlagValues applies [checkValue] to each flag in args, which fs must already have parsed. It checks
 // the arguments instead of the parsed values, because a list or a repeated flag drops empty values.
-// It also refuses a separate value that is itself a flag, which an unquoted empty variable causes.
+// It also refuses a separate value that is itself a flag, which an unquoted empty variable causes, and applies
+// [checkFilter] to each filter.
 func CheckFlagValues(fs *pflag.FlagSet, args []string) error {
 	parser := pflag.NewFlagSet("", pflag.ContinueOnError)
 	parser.AddFlagSet(fs)
+	seen := map[*pflag.Flag]bool{}
 	return parser.ParseAll(args, func(f *pflag.Flag, text string) error {
 		joined := "--" + f.Name + "=" + text
 		if isLongFlag(fs, text) && !slices.Contains(args, joined) {
@@ -28,7 +30,12 @@ func CheckFlagValues(fs *pflag.FlagSet, args []string) error {
 		if err := checkValue(f, text); err != nil {
 			return fmt.Errorf("--%s %w", f.Name, err)
 		}
-		return nil
+		if !IsFilter(fs, f) {
+			return nil
+		}
+		repeated := seen[f]
+		seen[f] = true
+		return checkFilter(f, text, repeated)
 	})
 }
 
@@ -45,6 +52,7 @@ func isLongFlag(fs *pflag.FlagSet, arg string) bool {
 // The rule applies to each item of a list. The error text continues a sentence that starts with the
 // name of the setting.
 func checkValue(f *pflag.Flag, text string) error {
+	text = NormalizeValue(f, text)
 	if isBlank(text) {
 		if helpDefines(f, "an empty value") {
 			return nil
@@ -52,7 +60,7 @@ func checkValue(f *pflag.Flag, text string) error {
 		return errors.New("is empty: set a value, or omit the setting")
 	}
 	items := []string{text}
-	if isList(f) {
+	if IsList(f) {
 		items = strings.Split(text, ",")
 	}
 	if slices.ContainsFunc(items, isBlank) {
@@ -106,12 +114,6 @@ func parseNumber(text string) (n float64, ok bool) {
 // helpDefines reports whether the help of a flag states what a value means.
 func helpDefines(f *pflag.Flag, value string) bool {
 	return strings.Contains(f.Usage, " "+value+" means ")
-}
-
-// isList reports whether a flag takes a comma-separated list.
-func isList(f *pflag.Flag) bool {
-	kind := f.Value.Type()
-	return kind == "list" || strings.HasSuffix(kind, "Slice") || strings.HasSuffix(kind, ",...")
 }
 
 func isBlank(text string) bool { return strings.TrimSpace(text) == "" }

@@ -27,7 +27,7 @@ func Run(args []string) int {
 	ctx, stop := cli.SignalContext(endOnHangup)
 	defer stop()
 	if isNode {
-		nodeFlags := args[2:] // resolve has moved "node run" to the front
+		nodeFlags := normalizeArgs(root, args)[2:] // resolve has moved "node run" to the front
 		ctx = servercmd.WithNodeFlags(ctx, nodeFlags)
 	}
 	return execute(ctx, root, args)
@@ -36,7 +36,7 @@ func Run(args []string) int {
 // execute runs the arguments that [resolve] has returned. It prints any error and returns the exit
 // code.
 func execute(ctx context.Context, root *cobra.Command, args []string) int {
-	root.SetArgs(args)
+	root.SetArgs(normalizeArgs(root, args))
 	code := cli.ExitUsage // any error up to the end of PersistentPreRunE is a usage error
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := checkPlatform(cmd); err != nil {

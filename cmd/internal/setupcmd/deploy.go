@@ -438,7 +438,7 @@ func readSettings(path string) (map[string]string, error) {
 		if err != nil {
 			continue // nested sections such as destinations are not flags
 		}
-		values[s.Key] = value
+		values[s.Key] = cli.FoldKeyword(s.Key, value)
 	}
 	return values, nil
 }

@@ -108,7 +108,7 @@ In the last example, zk4 replaces zk3.`,
 	}
 	c.Flags().Var(&p.nodes, "nodes",
 		"`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
-	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required, unless --from supplies them)")
+	c.Flags().Var((*cli.ListText)(&p.zk), "zk", "ZooKeeper `servers` as host:port,... (required, unless --from supplies them)")
 	c.Flags().StringVar(&p.from, "from", "",
 		"`directory` from baton config import, with the settings and users for every node")
 	c.Flags().IntVar(&p.portOffset, "port-offset", 0,

@@ -66,8 +66,8 @@ func (s Setting) Scalar() (Scalar, error) {
 	return value, err
 }
 
-// Text returns the value in command-line syntax. A list becomes "a,b" and a mapping becomes
-// "a=1,b=2". Nested lists and mappings are errors.
+// Text returns the value in command-line syntax. A list or a text with several lines becomes
+// "a,b", and a mapping becomes "a=1,b=2". Nested lists and mappings are errors.
 func (s Setting) Text() (string, error) {
 	var parts []string
 	var err error
@@ -85,7 +85,10 @@ func (s Setting) Text() (string, error) {
 			parts = append(parts, key+"="+pairs[key].Text)
 		}
 	default:
-		return s.value.Value, nil
+		parts = strings.Split(strings.TrimSpace(s.value.Value), "\n")
+		if len(parts) == 1 {
+			return s.value.Value, nil
+		}
 	}
 	return strings.Join(parts, ","), translateError(err, nil)
 }

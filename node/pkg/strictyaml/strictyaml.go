@@ -224,12 +224,13 @@ func Set[T any](dst *T, s Scalar, parse func(string) (T, error)) (err error) {
 	return nil
 }
 
-// ParseBool accepts only "true" and "false".
+// ParseBool accepts only "true" and "false", in any letter case.
 func ParseBool(text string) (bool, error) {
-	if text != "true" && text != "false" {
+	keyword := strings.ToLower(text)
+	if keyword != "true" && keyword != "false" {
 		return false, fmt.Errorf("invalid value %q: use true or false", text)
 	}
-	return text == "true", nil
+	return keyword == "true", nil
 }
 
 // Mapping is a decoded struct together with its position in the file.

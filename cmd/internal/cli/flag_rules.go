@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"baton/node/listener"
+)
+
+// filterFlags lists the flags that select the objects of a command. Unless such a flag is a list, it takes
+// one value, because a second value would silently replace the first.
+var filterFlags = []string{"group", "host", "match", "origin", "pattern", "queue", "selector", "since", "text", "user"}
+
+// keywordFlags lists the flags whose values are keywords.
+var keywordFlags = []string{"color", "like", "log-format", "log-level", "plain", "role", "sort", "sync", "theme"}
+
+// IsList reports whether a flag takes a comma-separated list.
+func IsList(f *pflag.Flag) bool {
+	kind := f.Value.Type()
+	return kind == "list" || kind == "stringToString" || strings.HasSuffix(kind, "Slice") || strings.HasSuffix(kind, ",...")
+}
+
+// IsRepeatable reports whether a flag takes a list whose items may contain commas, one in each repetition.
+func IsRepeatable(f *pflag.Flag) bool { return f.Value.Type() == "stringArray" }
+
+// IsFilter reports whether f, a flag of fs, selects the objects of a command by one value. Such a flag is in
+// filterFlags, or is a string with a help such as "revoke only the certificate in this file".
+func IsFilter(fs *pflag.FlagSet, f *pflag.Flag) bool {
+	_, afterVerb, _ := strings.Cut(f.Usage, " ")
+	selects := slices.Contains(filterFlags, f.Name) || (f.Value.Type() == "string" && strings.HasPrefix(afterVerb, "only "))
+	configuresNode := fs.Lookup("listen-admin") != nil // --group then names the cluster
+	return selects && !IsList(f) && !IsRepeatable(f) && !configuresNode
+}
+
+// checkFilter refuses the repetition of a filter, and a value with a line break, which is usually a list. A selector
+// and a search text may span lines.
+func checkFilter(f *pflag.Flag, text string, repeated bool) error {
+	switch {
+	case repeated:
+		return fmt.Errorf("--%s is repeated, but takes one value: specify it once, or run the command for each value", f.Name)
+	case strings.ContainsAny(text, "\r\n") && f.Name != "selector" && f.Name != "text":
+		return fmt.Errorf("--%s has a line break in %q, but takes one value: run the command for each line", f.Name, text)
+	}
+	return nil
+}
+
+// Lines returns the lines of a list flag's value, without blank lines and without a byte order mark. It returns a
+// blank value as one line.
+func Lines(text string) []string {
+	lines := strings.FieldsFunc(strings.TrimPrefix(text, "\ufeff"), func(r rune) bool { return r == '\r' || r == '\n' })
+	lines = slices.DeleteFunc(lines, isBlank)
+	if len(lines) == 0 {
+		return []string{""}
+	}
+	return lines
+}
+
+// NormalizeValue returns a value in the form that its flag parses. The lines of a list are joined with commas, and
+// keywords are in lower case.
+func NormalizeValue(f *pflag.Flag, text string) string {
+	if IsList(f) {
+		text = strings.Join(Lines(text), ",")
+	}
+	return FoldKeyword(f.Name, text)
+}
+
+// FoldKeyword returns the value of the named flag in lower case if it is a keyword, and unchanged otherwise.
+func FoldKeyword(flag, text string) string {
+	disablesListener := strings.HasPrefix(flag, "listen-") && strings.EqualFold(text, listener.None)
+	if disablesListener || slices.Contains(keywordFlags, flag) {
+		return strings.ToLower(text)
+	}
+	return text
+}
