@@ -84,7 +84,7 @@ func applyEnvironment(c *cobra.Command) (alreadySet map[string]bool, err error) 
 		}
 		alreadySet[f.Name] = true
 		_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
-		if err := fs.Set(f.Name, value); err != nil {
+		if err := fs.Set(f.Name, NormalizeValue(f, value)); err != nil {
 			return nil, fmt.Errorf("environment variable %s is %q: %w", variable, value, err)
 		}
 	}
