@@ -129,7 +129,7 @@ func parseDuration(text string) (time.Duration, error) {
 }
 
 func parseWait(text string) (time.Duration, error) {
-	if text == "unlimited" {
+	if strings.EqualFold(text, "unlimited") {
 		return Unlimited, nil
 	}
 	d, err := parseDuration(text)
@@ -154,13 +154,14 @@ func parseCount(text string) (int64, error) {
 	return v, nil
 }
 
-// enumParser returns a parser that accepts only the given values. Its errors name the key.
+// enumParser returns a parser that accepts only the given values, in any letter case. Its errors name the key.
 func enumParser[T ~string](key string, values ...T) func(string) (T, error) {
 	return func(text string) (T, error) {
-		if !slices.Contains(values, T(text)) {
+		keyword := T(strings.ToLower(text))
+		if !slices.Contains(values, keyword) {
 			quoted := strings.Trim(fmt.Sprintf("%q", values), "[]")
 			return "", fmt.Errorf("unknown %s %q: use one of %s", key, text, quoted)
 		}
-		return T(text), nil
+		return keyword, nil
 	}
 }
