@@ -48,7 +48,10 @@ func (b *Broker) connectFeatures() {
 	h := b.hub
 	router := featureRouter{b.gate.Adapter(), b.core}
 	h.DeadLetters = h.NewMover(router)
-	h.Scheduler = scheduler.New(h.Term, router, router, h.DeadLetters, h.Config.CronZone)
+	h.Scheduler = scheduler.New(h.Term, router, router, h.DeadLetters, scheduler.Config{
+		CronZone:     h.Config.CronZone,
+		LikeActiveMQ: h.Config.SchedulesLikeActiveMQ,
+	})
 	h.XA = xa.NewTable(h.Term, router, h.Config.Prepared)
 	h.Admin = h.NewAdmin(router)
 }

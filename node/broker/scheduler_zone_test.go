@@ -59,3 +59,27 @@ func TestCronZoneDoesNotDependOnTheLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestCronSyntaxDoesNotDependOnTheLeader(t *testing.T) {
+	const cron = "0/5 3 * * *" // 03:00 on ActiveMQ, and every five minutes until 03:55 otherwise
+	for likeActiveMQ, want := range map[bool]int{true: 1, false: 12} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			b := log.Broker(t, func(c *broker.Config) { c.SchedulesLikeActiveMQ = likeActiveMQ })
+			attach(t, b).scheduleMessage(t, "q", "daily", deliverytime.Plan{Cron: cron})
+			b.Close()
+
+			b = log.Broker(t, func(c *broker.Config) { c.SchedulesLikeActiveMQ = !likeActiveMQ })
+			for range 5 * 60 { // the clock starts at midnight
+				batontest.AdvanceClock(time.Minute)
+			}
+			require.Equal(t, want, log.Depth("q"))
+			page, err := b.Admin().Schedules(adminapi.ListSchedules{Limit: 10})
+			require.NoError(t, err)
+			require.Equal(t, cron, page.Schedules[0].Cron)
+			c := attach(t, b)
+			c.subscribe(t, "q", broker.Individual, 1)
+			require.Len(t, c.next(t, 1)[0].Message.Headers, 1, "only the job ID, not the expression")
+		})
+	}
+}

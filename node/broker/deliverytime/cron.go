@@ -11,7 +11,7 @@ import (
 // (1-31), month (1-12 or JAN-DEC) and day of week (0-7 or SUN-SAT, where 0 and 7 are Sunday).
 //
 // A field is "*" or a comma-separated list of numbers and ranges, each with an optional "/step". As
-// in Unix cron, if both day fields are restricted, either one may match.
+// in Unix cron, if neither day field starts with "*", either one may match.
 type Cron struct {
 	minute, hour, day, month, weekday uint64 // bit n is set if the value n matches
 	eitherDay                         bool
@@ -23,10 +23,32 @@ var (
 	dayNames   = []string{"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"}
 )
 
+// Indexes in cronFields.
+const (
+	minuteField = iota
+	hourField
+	dayField
+	monthField
+	weekdayField
+)
+
+// cronFields describes the fields of an expression.
+var cronFields = [...]struct {
+	name     string
+	min, max int
+	names    []string
+}{
+	minuteField:  {name: "minute", min: 0, max: 59},
+	hourField:    {name: "hour", min: 0, max: 23},
+	dayField:     {name: "day of month", min: 1, max: 31},
+	monthField:   {name: "month", min: 1, max: 12, names: monthNames},
+	weekdayField: {name: "day of week", min: 0, max: 7, names: dayNames},
+}
+
 // ParseCron parses a five-field cron expression. Error: ErrPlan.
 func ParseCron(text string) (Cron, error) {
 	words := strings.Fields(text)
-	if len(words) != 5 {
+	if len(words) != len(cronFields) {
 		return Cron{}, fmt.Errorf("%w: %s has %d fields, but requires 5: minute, hour, day of month, month, day of week",
 			ErrPlan, HeaderCron, len(words))
 	}
@@ -36,39 +58,22 @@ func ParseCron(text string) (Cron, error) {
 		return Cron{}, err
 	}
 
-	const ( // indexes in words
-		minute  = 0
-		hour    = 1
-		day     = 2
-		weekday = 4
-	)
 	const allHours = 1<<24 - 1
 	isRestricted := func(field int) bool { return words[field][0] != '*' }
-	c.eitherDay = isRestricted(day) && isRestricted(weekday)
-	c.fixedTime = isRestricted(minute) && isRestricted(hour) && c.hour != allHours
+	c.eitherDay = isRestricted(dayField) && isRestricted(weekdayField)
+	c.fixedTime = isRestricted(minuteField) && isRestricted(hourField) && c.hour != allHours
 	return c, nil
 }
 
 // parseFields sets the bit sets of c from the five fields of a cron expression. Error: ErrPlan.
 func (c *Cron) parseFields(words []string) error {
-	fields := []struct {
-		name     string
-		min, max int
-		names    []string
-		to       *uint64
-	}{
-		{name: "minute", min: 0, max: 59, to: &c.minute},
-		{name: "hour", min: 0, max: 23, to: &c.hour},
-		{name: "day of month", min: 1, max: 31, to: &c.day},
-		{name: "month", min: 1, max: 12, names: monthNames, to: &c.month},
-		{name: "day of week", min: 0, max: 7, names: dayNames, to: &c.weekday},
-	}
-	for i, field := range fields {
+	sets := [...]*uint64{&c.minute, &c.hour, &c.day, &c.month, &c.weekday}
+	for i, field := range cronFields {
 		bits, err := parseField(words[i], field.min, field.max, field.names)
 		if err != nil {
 			return fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, words[i], err)
 		}
-		*field.to = bits
+		*sets[i] = bits
 	}
 	if hasBit(c.weekday, 7) { // both 0 and 7 mean Sunday
 		c.weekday |= 1 << time.Sunday

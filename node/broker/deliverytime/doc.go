@@ -14,4 +14,7 @@
 //
 // A cron expression is evaluated in the time zone of its plan, never in the local zone of the
 // process. [Cron.Next] describes daylight saving time.
+//
+// A plan always holds an expression in the syntax of Unix cron. [Plan.ImitateActiveMQ] converts the syntax of ActiveMQ
+// before the plan is stored, so the times of a stored plan do not depend on the configuration.
 package deliverytime

@@ -9,8 +9,8 @@ import (
 )
 
 func TestPlanFormat(t *testing.T) {
-	const stored = `{"to":"a","delay":1,"period":2,"repeat":3,"cron":"b","zone":"c","life":4,"sent":true,"skipped":5}`
-	plan := deliverytime.Plan{To: "a", Delay: 1, Period: 2, Repeat: 3, Cron: "b", Zone: "c", TTL: 4, Sent: true, Skipped: 5}
+	const stored = `{"to":"a","delay":1,"period":2,"repeat":3,"cron":"b","sent_cron":"d","zone":"c","life":4,"sent":true,"skipped":5}`
+	plan := deliverytime.Plan{To: "a", Delay: 1, Period: 2, Repeat: 3, Cron: "b", SentCron: "d", Zone: "c", TTL: 4, Sent: true, Skipped: 5}
 	require.Equal(t, stored, plan.Encode())
 	decoded, err := deliverytime.Decode(stored)
 	require.NoError(t, err)

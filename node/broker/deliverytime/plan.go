@@ -1,6 +1,7 @@
 package deliverytime
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type Plan struct {
 	Period int64  `json:"period,omitempty"`
 	Repeat int64  `json:"repeat,omitempty"` // remaining repetitions, or Forever
 	Cron   string `json:"cron,omitempty"`
+	// SentCron is the producer's expression if [Plan.ImitateActiveMQ] has changed it. It does not affect the times.
+	SentCron string `json:"sent_cron,omitempty"`
 	// Zone is the time zone of the cron expression; see LoadZone. It is empty without Cron.
 	Zone string `json:"zone,omitempty"`
 	// TTL is the time to live of each delivered message. 0 means that it never expires.
@@ -42,6 +45,15 @@ type Plan struct {
 	Skipped int64 `json:"skipped,omitempty"`
 	// DelayOrPeriodSet is true if the producer set a delay or a period, which may be 0. It is not stored.
 	DelayOrPeriodSet bool `json:"-"`
+}
+
+// CronAsSent returns the cron expression that the producer wrote.
+func (p *Plan) CronAsSent() string { return cmp.Or(p.SentCron, p.Cron) }
+
+// LimitDurations shortens a delay or a period of more than about 100 years to that time.
+func (p *Plan) LimitDurations() {
+	p.Delay = min(p.Delay, timeMax)
+	p.Period = min(p.Period, timeMax)
 }
 
 // Check validates the plan. Error: ErrPlan.
@@ -187,6 +199,7 @@ func (p *Plan) fireCron(due, now time.Time) Next {
 	if startsSeries {
 		series := *p
 		series.Cron = ""
+		series.SentCron = ""
 		series.Zone = ""
 		series.Skipped = 0
 		result.addIfFuture(series, now.Add(ms(p.initialDelay())), now)

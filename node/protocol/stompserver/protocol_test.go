@@ -117,7 +117,7 @@ func TestRefusals(t *testing.T) {
 			{"SEND", "destination:/queue/q|expires:soon", "expires must be a number"},
 			{"SEND", "destination:/queue/q|expires:-1", "expires must be a number"},
 			{"SEND", "destination:/queue/q|AMQ_SCHEDULED_DELAY:-1", "AMQ_SCHEDULED_DELAY must be a number"},
-			{"SEND", "destination:/queue/q|AMQ_SCHEDULED_DELAY:9223372036854775807", "invalid schedule"},
+			{"SEND", "destination:/queue/q|AMQ_SCHEDULED_DELAY:9223372036854775808", "AMQ_SCHEDULED_DELAY must be a number"},
 			{"SEND", "destination:/queue/q|AMQ_SCHEDULED_CRON:* * * *", "has 4 fields"},
 			{"SEND", "destination:/queue/q|AMQ_SCHEDULED_CRON:0 0 30 2 *", "never matches any date"},
 			{"SEND", "destination:/queue/q|AMQ_SCHEDULER_ACTION:BROWSE", "AMQ_SCHEDULER_ACTION header is not supported"},

@@ -77,7 +77,7 @@ func (a *Admin) describeSchedule(s *scheduler.Scheduled, preview jms.Preview, bo
 		Timestamp:   adminapi.UnixMilli(s.Message.Timestamp),
 		Period:      s.Plan.Period,
 		Repeat:      s.Plan.Repeat,
-		Cron:        s.Plan.Cron,
+		Cron:        s.Plan.CronAsSent(),
 		Zone:        s.Plan.Zone,
 		Waiting:     a.features.Scheduler.WhyWaiting(s),
 		Skipped:     s.Skipped(a.term.Now()),

@@ -210,7 +210,7 @@ func advisoryHeaders(s Scheduled) []record.HeaderField {
 		}
 	}
 	if s.Plan.Cron != "" {
-		out = append(out, record.HeaderField{Name: deliverytime.HeaderCron, Value: s.Plan.Cron})
+		out = append(out, record.HeaderField{Name: deliverytime.HeaderCron, Value: s.Plan.CronAsSent()})
 	}
 	return out
 }

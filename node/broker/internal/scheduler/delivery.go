@@ -39,8 +39,12 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 		return err
 	}
 
+	if sc.cfg.LikeActiveMQ {
+		p.ImitateActiveMQ(sc.term.Now())
+	}
+	p.LimitDurations()
 	if p.Cron != "" {
-		p.Zone = sc.cronZone
+		p.Zone = sc.cfg.CronZone
 	}
 	due, err := firstDue(p, sc.term.Now())
 	if err != nil {
@@ -52,7 +56,7 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 	}
 	p.To = destination.Join(to)
 	if len(p.Encode()) > record.MaxStringSize-planGrowth {
-		return fmt.Errorf("%w: the destination name is too long", deliverytime.ErrPlan)
+		return fmt.Errorf("%w: the destination name or the cron expression is too long", deliverytime.ErrPlan)
 	}
 	m.Headers = withPlan(p, m.Headers)
 	m.Deadline = due.UnixMilli()

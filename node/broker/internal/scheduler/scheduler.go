@@ -85,13 +85,19 @@ type Expirer interface {
 	Expire(list []index.Due, now time.Time) (leading bool)
 }
 
+// Config determines the times of new schedules. It does not affect stored schedules.
+type Config struct {
+	CronZone     string // see deliverytime.LoadZone
+	LikeActiveMQ bool   // see deliverytime.Plan.ImitateActiveMQ
+}
+
 // A Scheduler acts on message deadlines. It is safe for concurrent use.
 type Scheduler struct {
-	term     *term.Term
-	router   Router
-	queues   Queues
-	expirer  Expirer
-	cronZone string
+	term    *term.Term
+	router  Router
+	queues  Queues
+	expirer Expirer
+	cfg     Config
 
 	expiries, deliveries *deadlineScan
 	postponed            *postponements
@@ -104,14 +110,14 @@ type Scheduler struct {
 	}
 }
 
-// New returns a scheduler. cronZone is the time zone of new cron schedules. The caller must call Start.
-func New(t *term.Term, router Router, queues Queues, expirer Expirer, cronZone string) *Scheduler {
+// New returns a scheduler. The caller must call Start.
+func New(t *term.Term, router Router, queues Queues, expirer Expirer, cfg Config) *Scheduler {
 	sc := &Scheduler{
 		term:       t,
 		router:     router,
 		queues:     queues,
 		expirer:    expirer,
-		cronZone:   cronZone,
+		cfg:        cfg,
 		postponed:  newPostponements(),
 		stopped:    make(chan struct{}),
 		expiries:   newDeadlineScan(t, func(queue string) bool { return !isSchedule(queue) }),

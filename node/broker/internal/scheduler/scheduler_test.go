@@ -58,7 +58,7 @@ func TestMessagesAreHandledAtTheirDeadlines(t *testing.T) {
 		log := brokertest.NewLog()
 		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
 		start := time.Now()
-		sc := scheduler.New(log.Term(t), c, nil, c, "UTC")
+		sc := scheduler.New(log.Term(t), c, nil, c, scheduler.Config{})
 		for id, delay := range map[string]int64{"kept": 5000, "removed": 3000} {
 			m := record.Message{ID: id}
 			require.NoError(t, sc.Prepare([]destination.Destination{destination.QueueNamed("q")}, &m, deliverytime.Plan{Delay: delay}))
@@ -88,7 +88,7 @@ func TestDeadlinesAfterForwardClockStep(t *testing.T) {
 		now := func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
 		log := brokertest.NewLog()
 		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
-		sc := scheduler.New(log.TermWithClock(t, now), c, queues{}, c, "UTC")
+		sc := scheduler.New(log.TermWithClock(t, now), c, queues{}, c, scheduler.Config{})
 		log.Enqueue("q", record.Message{ID: "expiring", Deadline: now().Add(time.Hour).UnixMilli()})
 		sc.Start()
 		batontest.AdvanceClock(10 * time.Minute) // the idle scans reach their longest sleep
