@@ -139,6 +139,9 @@ func TestWarnings(t *testing.T) {
 		"line 2: the target /queue/b can never match": {
 			"from: /queue/a, to: [{destination: /queue/b, selector: 1 = 2}]",
 		},
+		"line 2: the target /queue/b probably never matches": {
+			`from: /queue/a, to: [{destination: /queue/b, selector: 'region = "eu"'}]`,
+		},
 		"line 3: the target /queue/b has no effect, because the route from /queue/a (line 2)": {
 			"from: /queue/a, to: [/queue/b]", "from: /queue/a, to: [/queue/b]"},
 		"line 2: the target /queue/b has no effect, because the route from /queue/a.> (line 3)": {

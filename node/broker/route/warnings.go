@@ -73,6 +73,9 @@ func (t *Table) targetWarning(target *Target, omitLines bool) string {
 	if neverMatches(target.selector) {
 		return fmt.Sprintf("the target %s can never match, because its selector is never true", to)
 	}
+	if err := target.selector.CheckQuotes(); err != nil {
+		return fmt.Sprintf("the target %s probably never matches: %v", to, err)
+	}
 	if other := t.findCovering(target); other != nil {
 		return fmt.Sprintf("the target %s has no effect, because the route from %s%s already sends every message there",
 			to, other.from, other.location(omitLines))

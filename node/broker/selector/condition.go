@@ -56,9 +56,11 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	}
 	p.nextToken()
 	right := p.parseSum()
-	if op != "=" && op != "<>" {
+	isEquality := op == "=" || op == "<>"
+	if !isEquality {
 		p.requireNumeric(left, right)
 	}
+	p.noteMisquoted(left, right, isEquality)
 	p.rejectConcatenation(left, right)
 	p.rejectConcatenation(right, left)
 	var terms []term
@@ -140,6 +142,8 @@ func (p *parser) parseBetween(left typedExpr) expression {
 	p.expectToken(classKeyword, "AND")
 	high := p.parseSum()
 	p.requireNumeric(left, low, high)
+	p.noteMisquoted(left, low, false)
+	p.noteMisquoted(left, high, false)
 	evalOperand := left.expression
 	evalLow := low.expression
 	evalHigh := high.expression

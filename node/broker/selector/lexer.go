@@ -51,8 +51,7 @@ var keywords = map[string]bool{
 // remaining input, so that parsing ends. The text gives the position in characters, starting at 1.
 func (p *parser) failAt(at int, format string, args ...any) {
 	if p.err == nil {
-		position := utf8.RuneCountInString(p.text[:at]) + 1
-		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, position, fmt.Sprintf(format, args...))
+		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, p.position(at), fmt.Sprintf(format, args...))
 	}
 	p.at = len(p.text)
 	p.next = token{at: len(p.text)}

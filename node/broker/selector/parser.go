@@ -31,6 +31,7 @@ type typedExpr struct {
 	at   int
 
 	constant bool   // the expression uses no property
+	quoted   bool   // the expression is an identifier in double quotes, without parentheses
 	isSum    bool   // the last operation is +
 	terms    []term // necessary conditions for the expression to be true
 }
@@ -41,6 +42,8 @@ type Selector struct {
 	root   expression
 	filter *Filter
 	size   int // see Size
+
+	misquotedAt int // see parser.misquotedAt
 }
 
 // ConvertPrefix is ActiveMQ's prefix for a selector that converts typed properties in the same way as
@@ -84,7 +87,7 @@ func Parse(text string) (*Selector, error) {
 	}
 	filter := newFilter(terms)
 	size := selectorBytes + allocated(len(source)) + p.size + p.regexBytes + filter.size()
-	return &Selector{text: source, root: root, filter: filter, size: size}, nil
+	return &Selector{text: source, root: root, filter: filter, size: size, misquotedAt: p.misquotedAt}, nil
 }
 
 // String returns the source text of the selector.
@@ -121,6 +124,8 @@ type parser struct {
 	depth   int
 	err     error // first syntax error
 	convert bool  // the selector had ConvertPrefix
+
+	misquotedAt int // character, starting at 1, that CheckQuotes reports; 0 if there is none
 }
 
 // acceptToken consumes the next token if it has the given class and word, and reports whether it did.
@@ -320,6 +325,7 @@ func (p *parser) parsePrimary() typedExpr {
 		return typedExpr{
 			expression: func(m *evaluation) Value { return m.property(name, convert) },
 			name:       name,
+			quoted:     p.text[t.at] == '"',
 			at:         t.at,
 		}
 	case t.class == classString:
@@ -331,6 +337,7 @@ func (p *parser) parsePrimary() typedExpr {
 	case t.class == classOperator && t.word == "(":
 		e := p.parseNested(p.parseOr)
 		p.expectToken(classOperator, ")")
+		e.quoted = false
 		return e
 	}
 	p.failAt(t.at, "expected an identifier, a string, a number, TRUE, FALSE or a parenthesis")

@@ -56,8 +56,8 @@ type SubscribeOptions struct {
 	ClientRedelivers bool
 }
 
-// Subscribe creates a subscription, which Start attaches. Errors: ErrDestination, ErrFull, ErrClosed, and errors from
-// the permissions and the Proposer.
+// Subscribe creates a subscription, which Start attaches. Errors: ErrDestination, ErrFull, ErrClosed,
+// selector.ErrInvalid, and errors from the permissions and the Proposer.
 func (p *Peer) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	size := o.memorySize()
 	if err := p.Memory.Reserve(size); err != nil {
@@ -118,6 +118,9 @@ func (p *Peer) openSource(sub *Subscription) (err error) {
 	sub.openSelector()
 	if o.Durable != "" && !o.Browse {
 		return p.openDurableSource(sub)
+	}
+	if err := o.Selector.CheckQuotes(); err != nil {
+		return err
 	}
 	sub.selector.memory, err = selectormemory.Reserve(p.hub.selectorMemory, o.Selector, len(o.From))
 	if err != nil {

@@ -64,7 +64,7 @@ type Hold struct {
 }
 
 // Subscribe creates or resumes a durable subscription and waits for the commit. Errors: ErrDestination,
-// ErrFull, ErrClosed, and errors from the Proposer.
+// ErrFull, ErrClosed, selector.ErrInvalid, and errors from the Proposer.
 func (c *Client) Subscribe(o Options) (Hold, error) {
 	if err := c.checkDurable(o.Name); err != nil {
 		return Hold{}, err
@@ -140,6 +140,11 @@ func (c *Client) subscribeAcquired(o Options, topics string, existing *subscript
 		return Hold{}, err
 	}
 	id := key{client: want.ClientID, name: want.Name}
+	if existing == nil || existing.Selector != want.Selector { // a stored selector stays valid
+		if err := o.Selector.CheckQuotes(); err != nil {
+			return Hold{}, err
+		}
+	}
 
 	// Compile the selector again if its stored text differs from the text that the client sent.
 	compiled := o.Selector

@@ -192,6 +192,9 @@ func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (filter
 	if err != nil {
 		return filter, err
 	}
+	if err := compiled.CheckQuotes(); err != nil {
+		return filter, err
+	}
 	filter.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
 	filter.memory, err = selectormemory.Reserve(a.features.SelectorMemory, compiled, 0) // no destination indexes it
 	return filter, err
