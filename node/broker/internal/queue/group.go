@@ -17,13 +17,13 @@ import (
 type groupID [16]byte
 
 // groupOf returns the group of a message, and whether the message closes it.
-// As in ActiveMQ, a negative group sequence number closes the group.
+// As in ActiveMQ, the empty string names a group, and a negative group sequence number closes the group.
 func groupOf(m *record.Message) (id groupID, closesGroup bool) {
 	for i := range m.Headers {
 		h := &m.Headers[i]
 		switch h.Name {
 		case jms.HeaderGroup:
-			if h.Value != "" && id == (groupID{}) { // the first header with a value applies
+			if id == (groupID{}) { // the first header applies
 				sum := sha256.Sum256([]byte(h.Value))
 				id = groupID(sum[:])
 			}
