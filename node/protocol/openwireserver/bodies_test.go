@@ -131,8 +131,13 @@ func TestBodiesReachSTOMPConsumers(t *testing.T) {
 	forEachBody(t, func(t *testing.T, s *mixedServer, b body) {
 		b.sendTo(dial(t, s.openwire, nil), "plain,receive,forward")
 		f := receiveSTOMP(t, s.dialSTOMP(), "plain")
-		require.Equal(t, plainBodies[b.name], string(f.Body))
-		require.Equal(t, b.kind == openwire.ActiveMQBytesMessage || b.name == "text-nul", f.Get("content-length") != "")
+		want := plainBodies[b.name]
+		if b.name == "object" {
+			want = "\xac\xed\x00\x05t\x00\x01xy"
+		}
+		require.Equal(t, want, string(f.Body))
+		isBinary := b.kind == openwire.ActiveMQBytesMessage || b.name == "text-nul" || b.name == "object"
+		require.Equal(t, isBinary, f.Get("content-length") != "")
 
 		omitted := b.kind == openwire.ActiveMQObjectMessage || b.kind == openwire.ActiveMQBlobMessage
 		converted := b.kind == openwire.ActiveMQMapMessage || b.kind == openwire.ActiveMQStreamMessage

@@ -38,8 +38,8 @@ func requestedTransformation(f *stomp.Frame, from []destination.Destination) (st
 	return name, nil
 }
 
-// plainMessage converts a delivered message for STOMP. As in ActiveMQ, the body of an ObjectMessage
-// is omitted, unless the consumer has asked for its content with a transformation.
+// plainMessage converts a delivered message for STOMP. An ObjectMessage or a BlobMessage gets the header
+// transformation-error. With likeActiveMQ, it is an empty text instead, unless the consumer has asked for a transformation.
 func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) {
 	if d.Advisory {
 		return d.Message, jms.Exact
@@ -51,16 +51,21 @@ func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) 
 	if form != jms.Opaque {
 		return m, form
 	}
-	wantsContent := c.plain.Transformation != ""
+	wantsContent := !c.likeActiveMQ || c.plain.Transformation != ""
 	if !wantsContent || len(m.Body) == 0 {
 		m.Body = nil
 		m.Headers = slices.DeleteFunc(m.Headers, isContentLength)
-	} else {
-		m.Headers = append(m.Headers, headerField{
-			Name:  jms.HeaderTransformationError,
-			Value: "the body is a serialized Java object, which the broker does not convert",
-		})
 	}
+	var reason string
+	switch {
+	case len(m.Body) > 0:
+		reason = "the body is a serialized Java object, which the broker does not convert"
+	case wantsContent && jms.EnvelopeOf(d.Message.Headers).Kind == jms.BlobMessage:
+		reason = "the content of a BlobMessage is outside the broker, and only a JMS consumer can fetch it"
+	default:
+		return m, form
+	}
+	m.Headers = append(m.Headers, headerField{Name: jms.HeaderTransformationError, Value: reason})
 	return m, form
 }
 
