@@ -37,6 +37,9 @@ type PlainOptions struct {
 	// Transformation is the transformation that a STOMP consumer requested, or "". It replaces the
 	// message's own, except for a BytesMessage.
 	Transformation string
+	// NullAsText converts a null property to a header with the value "null", as ActiveMQ does. By default, the
+	// property is omitted.
+	NullAsText bool
 	// Share, if not nil, performs each conversion that can enlarge a body. It may return an earlier result
 	// with the same key instead of calling convert.
 	Share func(key string, convert func() ([]byte, Form, error)) ([]byte, Form, error)
@@ -61,14 +64,18 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 }
 
 // PlainHeaders returns a copy of the headers of m in which the properties replace the envelope. It omits
-// a property that has a reserved name or the name of a stored header.
-func PlainHeaders(m *record.Message) []record.HeaderField {
+// a property that is null, or has a reserved name or the name of a stored header.
+func PlainHeaders(m *record.Message) []record.HeaderField { return plainHeaders(m, false) }
+
+// plainHeaders implements PlainHeaders. See [PlainOptions] for nullAsText.
+func plainHeaders(m *record.Message, nullAsText bool) []record.HeaderField {
 	headers := storedHeaders(m)
 	storedCount := len(headers)
 	properties, _ := primitive.ParseMap(EnvelopeOf(m.Headers).Properties)
 	for _, property := range properties {
 		reserved := header.Is(property.Name, header.Reserved|header.Derived)
-		if !reserved && !hasHeader(headers[:storedCount], property.Name) {
+		isAbsent := property.Value == nil && !nullAsText
+		if !reserved && !isAbsent && !hasHeader(headers[:storedCount], property.Name) {
 			headers = append(headers, record.HeaderField{
 				Name:  validText(property.Name),
 				Value: validText(FormatValue(property.Value)),
@@ -137,7 +144,7 @@ func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, err
 func convertJMS(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	envelope := EnvelopeOf(m.Headers)
 	out := *m
-	out.Headers = PlainHeaders(m)
+	out.Headers = plainHeaders(m, o.NullAsText)
 	if envelope.Kind == MapMessage {
 		requested := cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation))
 		o.Transformation = mapTransformation(requested)

@@ -64,7 +64,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 		likeActiveMQ:      c.likeActiveMQ,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
 		markTransient:     c.shovel || !c.cfg.LikeActiveMQ,
-		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax), Share: c.bodies.convert},
+		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax), NullAsText: c.likeActiveMQ, Share: c.bodies.convert},
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co

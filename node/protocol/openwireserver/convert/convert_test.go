@@ -246,7 +246,6 @@ func TestPlainForm(t *testing.T) {
 				"small": "1.0E-4",
 				"inf":   "-Infinity",
 				"nan":   "NaN",
-				"nul":   "null",
 				"l":     "1099511627776",
 			},
 		},
@@ -347,7 +346,7 @@ func TestMalformedPropertiesAreRefused(t *testing.T) {
 	}
 }
 
-func TestExtractSchedule(t *testing.T) {
+func TestRemoveAndParseSchedule(t *testing.T) {
 	m := openwire.Message{Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "AMQ_SCHEDULED_DELAY", Value: int64(5)},
 		{Name: "a", Value: "b"},
@@ -355,11 +354,12 @@ func TestExtractSchedule(t *testing.T) {
 		{Name: "AMQ_SCHEDULED_PERIOD", Value: "7"},
 		{Name: "AMQ_SCHEDULED_CRON", Value: "* * * * *"},
 	})}
-	plan, err := convert.ExtractSchedule(&m, true)
+	removed, err := convert.RemoveSchedule(&m, true)
+	require.NoError(t, err)
+	plan, err := convert.ParseSchedule(removed)
 	require.NoError(t, err)
 	require.Equal(t, deliverytime.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *", DelayOrPeriodSet: true}, plan)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "a", Value: "b"}}), m.Properties)
-	m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}})
-	_, err = convert.ExtractSchedule(&m, true)
+	_, err = convert.ParseSchedule(primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}})
 	require.ErrorIs(t, err, deliverytime.ErrPlan)
 }

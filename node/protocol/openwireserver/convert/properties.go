@@ -45,40 +45,56 @@ func parseChecked(properties []byte) (primitive.Map, error) {
 	return primitive.ParseMap(properties)
 }
 
-// ExtractSchedule removes the scheduling properties from a message, as ActiveMQ does, and returns them as
-// an unvalidated schedule. It returns [openwire.ErrMalformed] or [deliverytime.ErrPlan] for invalid
-// properties.
-func ExtractSchedule(m *openwire.Message, modifiedUTF8 bool) (plan deliverytime.Plan, err error) {
+// RemoveSchedule removes the scheduling properties from a message, as ActiveMQ does, and returns them. It returns
+// [openwire.ErrMalformed] for invalid properties.
+func RemoveSchedule(m *openwire.Message, modifiedUTF8 bool) (removed primitive.Map, err error) {
 	if !bytes.Contains(m.Properties, []byte("AMQ_SCHEDULED_")) {
-		return plan, nil
+		return nil, nil
 	}
 	all, err := parseChecked(m.Properties)
 	if err != nil {
-		return plan, err
-	}
-	numericFields := map[string]*int64{
-		deliverytime.HeaderDelay:  &plan.Delay,
-		deliverytime.HeaderPeriod: &plan.Period,
-		deliverytime.HeaderRepeat: &plan.Repeat,
+		return nil, err
 	}
 	kept := all[:0]
 	for _, e := range all {
-		field := numericFields[e.Name]
-		switch {
-		case e.Name == deliverytime.HeaderCron:
-			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
-		case field != nil:
-			isDelayOrPeriod := e.Name != deliverytime.HeaderRepeat
-			plan.DelayOrPeriodSet = plan.DelayOrPeriodSet || isDelayOrPeriod
-			*field, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
-			if err != nil {
-				return plan, fmt.Errorf("%w: %s must be a number", deliverytime.ErrPlan, e.Name)
-			}
+		switch e.Name {
+		case deliverytime.HeaderDelay, deliverytime.HeaderPeriod, deliverytime.HeaderRepeat, deliverytime.HeaderCron:
+			removed = append(removed, e)
 		default:
 			kept = append(kept, e)
 		}
 	}
 	m.Properties = encodeProperties(kept, modifiedUTF8)
+	return removed, nil
+}
+
+// ParseSchedule converts the result of [RemoveSchedule] to an unvalidated plan. As in ActiveMQ, a null property is
+// absent, a negative delay or period is 0, and a negative repeat count is unlimited. Error: [deliverytime.ErrPlan].
+func ParseSchedule(properties primitive.Map) (plan deliverytime.Plan, err error) {
+	for _, e := range properties {
+		if e.Value == nil { // the Java client also sends null for a value of the wrong type, such as a long repeat count
+			continue
+		}
+		text := jms.FormatValue(e.Value)
+		if e.Name == deliverytime.HeaderCron {
+			plan.Cron = strings.TrimSpace(text)
+			continue
+		}
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return plan, fmt.Errorf("%w: %s must be a number", deliverytime.ErrPlan, e.Name)
+		}
+		switch e.Name {
+		case deliverytime.HeaderDelay:
+			plan.Delay = max(n, 0)
+			plan.DelayOrPeriodSet = true
+		case deliverytime.HeaderPeriod:
+			plan.Period = max(n, 0)
+			plan.DelayOrPeriodSet = true
+		case deliverytime.HeaderRepeat:
+			plan.Repeat = max(n, deliverytime.Forever)
+		}
+	}
 	return plan, nil
 }
 
