@@ -373,7 +373,7 @@ type ConsumerInfo struct {
 	DispatchAsync              bool
 	Selector                   string
 	ClientID                   string
-	SubscriptionName           string
+	SubscriptionName           *string
 	NoLocal                    bool
 	Exclusive                  bool
 	Retroactive                bool
@@ -398,7 +398,7 @@ func (s *ConsumerInfo) visitFields(c *codec) {
 	c.visitBool(&s.DispatchAsync)
 	c.visitString(&s.Selector)
 	c.visitString(&s.ClientID)
-	c.visitString(&s.SubscriptionName)
+	c.visitText(&s.SubscriptionName)
 	c.visitBool(&s.NoLocal)
 	c.visitBool(&s.Exclusive)
 	c.visitBool(&s.Retroactive)

@@ -48,7 +48,7 @@ func TestAuthorization(t *testing.T) {
 		}
 		root.mustRequest(announce(temporary, 0))
 		root.consume(temporary, nil)
-		root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).closeConsumer(0)
+		root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("d") }).closeConsumer(0)
 		c := dial(t, address, func(x *openwire.ConnectionInfo) { // IDs are scoped to the user
 			x.UserName = "u"
 			x.Password = passcode
@@ -148,9 +148,9 @@ func TestAuthorization(t *testing.T) {
 			{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Selector = "a = 'b'" }), noReceive + "/queue/secret"},
 			{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Exclusive = true }), noReceive + "/queue/secret"},
 			{receive(topic("secret"), func(x *openwire.ConsumerInfo) {
-				x.SubscriptionName = "mine"
+				x.SubscriptionName = new("mine")
 			}), noReceive + "/topic/secret"},
-			{receive(topic("t.mine"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "mine" }), ""},
+			{receive(topic("t.mine"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("mine") }), ""},
 
 			{send(temporary, nil), ""},
 			{send(queue("out"), replyTo(temporary)), ""},
@@ -166,7 +166,7 @@ func TestAuthorization(t *testing.T) {
 				ClientID:         "shared",
 				SubscriptionName: "d",
 			}, "belongs to another user"},
-			{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another user"},
+			{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("d") }), "belongs to another user"},
 		} {
 			got, refused := c.request(x.cmd).(*openwire.ExceptionResponse)
 			require.Equal(t, x.want != "", refused, "%d: %#v", i, x.cmd)

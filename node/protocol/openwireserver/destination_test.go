@@ -73,7 +73,7 @@ func TestDurableSubscriptions(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		named := func(x *openwire.ConnectionInfo) { x.ClientID = "me" }
 		selective := func(x *openwire.ConsumerInfo) {
-			x.SubscriptionName = "d"
+			x.SubscriptionName = new("d")
 			x.Selector = "JMSPriority = 4"
 			x.NoLocal = true
 		}
@@ -100,7 +100,7 @@ func TestQueueConsumerIgnoresSubscriptionName(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		c := dial(t, address, nil)
 		c.send(queue("q"), "x")
-		c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).want("x")
+		c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("d") }).want("x")
 	})
 }
 

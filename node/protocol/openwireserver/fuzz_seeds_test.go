@@ -286,7 +286,7 @@ func seedScripts() map[string]*seedScript {
 	add("topics", func(s *seedScript) {
 		s.connect()
 		durable := s.consumer(1, topic("t"))
-		durable.SubscriptionName = "d"
+		durable.SubscriptionName = new("d")
 		s.request(durable)
 		s.request(s.consumer(2, topic(">")))
 		s.request(s.consumer(3, queue("Consumer.c.VirtualTopic.v")))

@@ -264,7 +264,7 @@ func TestDurableSubscriptionWithoutOwnerRequiresPermission(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTenants(t)
 		c.failOver(nil)
-		c.login("", "ID:app").consume(topic("news"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" })
+		c.login("", "ID:app").consume(topic("news"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("d") })
 		c.failOver(c.users)
 		remove := &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"}
 		c.login("none", "ID:app").wantException("SecurityException", remove)
@@ -276,7 +276,7 @@ func TestNoLocalIgnoresClientIDOfAnotherUser(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newTenants(t)
 		from := c.login("service", "ID:same").consume(topic("news"), func(x *openwire.ConsumerInfo) {
-			x.SubscriptionName, x.NoLocal = "d", true
+			x.SubscriptionName, x.NoLocal = new("d"), true
 		})
 		c.login("shop", "ID:same").send(topic("news"), "same client ID")
 		c.login("shop", "ID:other").send(topic("news"), "last")

@@ -242,7 +242,9 @@ func (v *valueTest) browseAdmin(queue, selector string) []adminapi.Message {
 func (v *valueTest) pull(from openwire.Destination, durable, selector string) *openwire.Message {
 	co := v.jms.consume(from, func(x *openwire.ConsumerInfo) {
 		x.PrefetchSize = 0
-		x.SubscriptionName = durable
+		if durable != "" {
+			x.SubscriptionName = &durable
+		}
 		x.Selector = selector
 	})
 	v.jms.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Destination: from, Timeout: -1})

@@ -112,12 +112,12 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 					texts := numbers(64)
 					to := queue("q")
 					source := queue("q")
-					subscription := ""
+					var subscription *string
 					switch from {
 					case "composite":
 						source = queue("q,other")
 					case "durable":
-						to, source, subscription = topic("t"), topic("t"), "d"
+						to, source, subscription = topic("t"), topic("t"), new("d")
 					}
 					options := func(i *openwire.ConsumerInfo) {
 						i.PrefetchSize, i.SubscriptionName = 32, subscription

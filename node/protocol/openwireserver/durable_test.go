@@ -1,0 +1,20 @@
+package openwireserver_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest/memnet"
+	"baton/node/protocol/openwire"
+)
+
+func TestEmptySubscriptionNameIsRefused(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := dial(t, serveBoth(t, 0).openwire, func(x *openwire.ConnectionInfo) { x.ClientID = "me" })
+		refusal := c.wantException("InvalidDestinationException", &openwire.ConsumerInfo{Destination: topic("t"), SubscriptionName: new("")})
+		require.Contains(t, refusal.Message, "is empty")
+		c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{})
+		c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("") })
+	})
+}
