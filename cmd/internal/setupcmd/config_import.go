@@ -84,6 +84,7 @@ baton help activemq-import describes how each setting is converted.`,
 func (p *configImport) run(cmd *cobra.Command) error {
 	p.options.ReadFile = p.readInput
 	p.options.LookupEnv = os.LookupEnv
+	p.options.TimeZone = machineTimeZone()
 	properties, err := parseDefinitions(p.definitions)
 	if err != nil {
 		return err

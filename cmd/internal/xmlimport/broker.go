@@ -21,6 +21,7 @@ func (c *converter) convertBroker() {
 	c.broker.convert("like: activemq")
 	c.output.config.set("like", "activemq")
 	c.convertName()
+	c.convertTimeZone()
 	c.warnAboutDefaults()
 	c.convertStore()
 	c.convertConnectors()
@@ -48,6 +49,16 @@ func (c *converter) convertName() {
 	}
 }
 
+// convertTimeZone sets the zone of cron schedules. ActiveMQ uses the zone of its JVM, which the file does not name.
+func (c *converter) convertTimeZone() {
+	if c.TimeZone == "" {
+		return
+	}
+	c.output.config.set("cron-time-zone", c.TimeZone)
+	c.warn(c.broker, "Cron schedules use cron-time-zone: %s, the time zone of this machine. "+
+		"If ActiveMQ runs in another zone, set its name, such as Europe/Berlin, in %s.", c.TimeZone, ConfigName)
+}
+
 // warnAboutDefaults reports the missing attributes whose default changes what clients receive.
 func (c *converter) warnAboutDefaults() {
 	if c.broker.property("schedulerSupport") == nil {
@@ -65,13 +76,15 @@ const (
 		"It rejects selector extensions such as XPATH, a send to a name with a wildcard, and an operation beyond its limits. " +
 		"It also rejects an invalid scheduler request, a selector that concatenates strings, " +
 		"and a schedule for a composite destination with a temporary part. It can disconnect a client that does not read. " +
+		"It runs a cron schedule with a day of the month and a day of the week on either day. " +
 		"It confirms and drops a reply to a deleted temporary destination. " +
 		"A new subscription, durable or not, can miss the earlier sends of an open transaction. " +
 		"If applications depend on these, see baton help activemq-differences."
 	jmsClientsDiffer = "Baton closes a JMS connection with maxInactivityDuration=0 that is still unused after 30 seconds. " +
 		"Call start on such a connection. Baton also rejects a queue whose name starts with topic://, and OpenWire versions below 10. " +
 		"Only the client can disable the inactivity check. An XA commit can fail if it would lose or repeat a message. " +
-		"After a reconnect, a producer window is larger, and the .NET client can see another NMSMessageId."
+		"After a reconnect, a producer window is larger, and the .NET client can see another NMSMessageId. " +
+		"A durable subscription needs a name and a client ID that are not empty."
 	stompClientsDiffer = "Baton rejects the STOMP transformations jms-object-xml and jms-object-json. " +
 		"A rejected SEND rolls back its transaction. In a selector, only the header value false equals FALSE. " +
 		"With ack:client in STOMP 1.0 and 1.1, the message-id of a redelivery can have a suffix. " +

@@ -53,6 +53,8 @@ var breakingDifferences = map[string]struct {
 	"schedule-temporary-destination":   {withAuthorization, "delayed reply"},
 
 	"scheduler-invalid-request":            {always, "scheduler request"},
+	"cron-irregular-times":                 {always, "on either day"},
+	"jms-empty-identifiers":                {withOpenWire, "that are not empty"},
 	"schedule-temporary-composite":         {always, "composite destination with a temporary part"},
 	"reply-to-absent-requester":            {always, "confirms and drops a reply"},
 	"selector-java-types":                  {always, "concatenates strings"},

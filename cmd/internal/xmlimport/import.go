@@ -35,6 +35,8 @@ type Options struct {
 	PropertyFiles []string
 	// LoginConfig is the JAAS login configuration. The default is login.config next to Path.
 	LoginConfig string
+	// TimeZone is the time zone of this machine. Unless it is empty, it becomes cron-time-zone.
+	TimeZone string
 
 	ReadFile  func(path string) ([]byte, error)
 	LookupEnv func(name string) (string, bool) // nil means an empty environment
