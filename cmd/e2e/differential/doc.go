@@ -1,6 +1,6 @@
-// Package differential contains only a test, which compares Baton with ActiveMQ.
+// Package differential contains only tests, which compare Baton with ActiveMQ.
 //
-// The test starts ActiveMQ from testdata/activemq.xml, and Baton from the import of that file. It
+// The main test starts ActiveMQ from testdata/activemq.xml, and Baton from the import of that file. It
 // generates random client programs and runs each on both brokers. A program is a sequence of steps by
 // STOMP and JMS clients. The test compares the outcome of each step, and the bodies, headers and order of
 // the received messages. A difference fails the test unless the manual page
@@ -10,6 +10,8 @@
 // store, and selectors that are built from received headers. Logins and the store limit each have their own
 // pair of brokers. ActiveMQ can lose a message in some XA programs, so the test also checks Baton's queues
 // against the committed transactions.
+//
+// A second test compares the times of random cron expressions with those of ActiveMQ's parser.
 //
 // The JMS clients are ActiveMQ's own, and run in testdata/Agent.java. To run more programs:
 //

@@ -2,9 +2,11 @@ package differential
 
 import (
 	"encoding/base64"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -87,6 +89,21 @@ var intended = map[string]func(d difference) bool{
 		client := d.steps[d.step].client
 		return d.is("messages") && d.subscription().args["activemq.prefetchSize"] != "" && strings.HasPrefix(d.activeMQ, d.baton) &&
 			d.hasStep(func(s step) bool { return s.client == client && s.op == "rollback" })
+	},
+	"jms-rollback-prefetch": func(d difference) bool {
+		activeMQ := strings.Fields(d.activeMQ)
+		baton := strings.Fields(d.baton)
+		if !d.is("messages") || len(baton) <= len(activeMQ) || !slices.Equal(baton[:len(activeMQ)], activeMQ) {
+			return false
+		}
+		early := baton[len(activeMQ):]
+		isInOrder := slices.IsSorted(baton) && len(slices.Compact(slices.Clone(baton))) == len(baton)
+		return len(early) <= d.subscription().jmsPrefetch() && d.followsRollback() &&
+			isInOrder && !slices.ContainsFunc(early, d.wasReceived)
+	},
+	"jms-empty-identifiers": func(d difference) bool {
+		name, isDurable := d.steps[d.step].args["name"]
+		return d.onlyBatonRefuses() && d.steps[d.step].op == "subscribe" && isDurable && name == ""
 	},
 	"virtual-topic-browser": func(d difference) bool {
 		browsed := d.hasStep(func(s step) bool {
@@ -273,6 +290,16 @@ func (d difference) followsSubscription(label string) bool {
 	})
 }
 
+// followsRollback reports whether the client of the step has only received messages since a rollback.
+func (d difference) followsRollback() bool {
+	for _, s := range slices.Backward(d.steps[:d.step]) {
+		if s.client == d.steps[d.step].client && s.op != "receive" {
+			return s.op == "rollback"
+		}
+	}
+	return false
+}
+
 // wasRolledBack reports whether a send belongs to a transaction that was rolled back.
 func (d difference) wasRolledBack(send step) bool {
 	later := d.steps[d.indexOf(labelOf(send.args)):]
@@ -309,6 +336,14 @@ func (s step) selector() string {
 	return strings.Join(strings.Fields(option+s.args["selector"]), " ")
 }
 
+// jmsPrefetch returns the prefetch in the destination of a JMS subscription, or 0 if it has none.
+func (s step) jmsPrefetch() int {
+	_, options, _ := strings.Cut(s.args["destination"], "consumer.prefetchSize=")
+	value, _, _ := strings.Cut(options, "&")
+	n, _ := strconv.Atoi(value)
+	return n
+}
+
 func (s step) isScheduled() bool {
 	return s.property("AMQ_SCHEDULED_DELAY") != "" || s.property("AMQ_SCHEDULED_PERIOD") != ""
 }
@@ -325,6 +360,11 @@ func (s step) property(name string) string {
 		}
 	}
 	return ""
+}
+
+// isUnset reports whether a JMS send has no property with a name.
+func (s step) isUnset(name string) bool {
+	return !slices.ContainsFunc(slices.Collect(maps.Keys(s.args)), func(key string) bool { return strings.HasSuffix(key, " "+name) })
 }
 
 // body returns the body of a send.

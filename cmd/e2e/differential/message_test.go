@@ -79,8 +79,8 @@ func (g *generator) headers(c *connection) fields {
 		args["persistent"] = pick(g, "true", "false")
 	}
 	g.maybe(30, args, "priority", "0", "4", "5", "9")
-	g.maybe(25, args, "correlation-id", "c-1", "ID:host-1:2", "größe")
-	g.maybe(25, args, "type", "order", "a b")
+	g.maybe(25, args, "correlation-id", "c-1", "ID:host-1:2", "größe", "")
+	g.maybe(25, args, "type", "order", "a b", "")
 	g.maybe(25, args, "reply-to", g.destination(c, "queue://replies"), g.destination(c, "topic://replies"),
 		g.destination(c, "temp-queue://r"))
 	g.maybe(60, args, "color", "red", "green", "")
@@ -88,7 +88,7 @@ func (g *generator) headers(c *connection) fields {
 	g.maybe(30, args, "flag", "true", "false")
 	g.maybe(15, args, "note", "a:b", "größe ☃", "x=1&y=2", "/a,b", strings.Repeat("long", 500))
 	if g.chance(15) && !g.competing() {
-		args["JMSXGroupID"] = pick(g, "g1", "g2")
+		args["JMSXGroupID"] = pick(g, "g1", "g2", "")
 		g.maybe(30, args, "JMSXGroupSeq", "1", "2")
 	}
 	return args
@@ -146,7 +146,13 @@ func (g *generator) completeJMS(args fields) {
 	g.maybe(5, args, "Double ratio", "1e21", "0.001", "-1.5e-5", "NaN")
 	g.maybe(5, args, "Float weight", "0.1", "12345678")
 	g.maybe(3, args, "null nothing", "")
-	g.maybe(10, args, "String JMSXUserID", "customer-7")
+	g.maybe(10, args, "String JMSXUserID", "customer-7", "")
+	if g.chance(15) {
+		name := pick(g, "JMSXGroupID", "JMSXGroupSeq", "JMSXUserID", "JMSCorrelationID", "JMSType", "JMSPriority", "color", "n")
+		if (step{args: args}).isUnset(name) {
+			args["null "+name] = ""
+		}
+	}
 }
 
 // completeSTOMP adds a body and the headers that only STOMP has.
@@ -190,6 +196,9 @@ func (g *generator) sendInvalid(c *connection) {
 		step{op: "send", args: fields{"destination": target, "transaction": "unknown"}},
 		step{op: "send", args: fields{"destination": target, "amq-msg-type": "unknown"}},
 		step{op: "subscribe", args: fields{"id": "x", "destination": target, "selector": "color = "}},
+		step{op: "subscribe", args: fields{"id": "x", "destination": target, "selector": `color = "red"`}},
+		step{op: "subscribe", args: fields{"id": "x", "destination": target, "selector": `color <> "dark-red"`}},
+		step{op: "subscribe", args: fields{"id": "x", "destination": target, "selector": `color IN ("red")`}},
 		step{op: "subscribe", args: fields{"id": "x"}},
 		step{
 			op:   "subscribe",

@@ -242,6 +242,11 @@ func (g *generator) exchangeMessages(t topology) {
 		g.receiveAll()
 	}
 	g.finish()
+	if g.chance(10) {
+		c := &connection{name: "unnamed", protocol: overJMS}
+		g.add(c, "connect", fields{"client-id": scope + "-unnamed"})
+		g.add(c, "subscribe", fields{"destination": topicA, "name": "", "selector": ""})
+	}
 }
 
 // competing reports whether two consumers share a queue.
@@ -309,6 +314,7 @@ var selectors = []string{
 	"n > 1", "NOT (n < 2)", "n BETWEEN 1 AND 2", "n = '1'", "n / 2 = 1", "n * 1.5 >= 3", "n % 2 = 0", "flag = TRUE", "flag", "NOT flag",
 	"JMSPriority > 4", "JMSType = 'order'", "JMSCorrelationID IS NOT NULL", "JMSDeliveryMode = 'PERSISTENT'",
 	"JMSXGroupID = 'g1'", "JMSXGroupSeq = 1", "JMSExpiration = 0", "JMSTimestamp > 0", "JMSMessageID IS NOT NULL", "JMSReplyTo IS NULL",
+	"color = ''", "nothing IS NULL", "JMSType = ''", "JMSType IS NULL", "JMSCorrelationID = ''", "JMSXGroupID IS NULL",
 }
 
 // spell gives the two protocols different texts for one selector. ActiveMQ caches selectors by text, and

@@ -1,12 +1,27 @@
 package differential
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"math"
+	"strings"
+)
 
 // scheduleSoon adds a schedule that ends within a second to a send. It returns the number of occurrences.
 func (g *generator) scheduleSoon(c *connection, args fields) int {
 	repeat := pick(g, 0, 0, 1, 2)
 	if repeat == 0 || g.chance(50) {
 		c.setProperty(args, pick(g, "Long", "Integer", "String"), "AMQ_SCHEDULED_DELAY", pick(g, "1", "100", "300"))
+	}
+	if repeat == 0 && g.chance(10) {
+		maps.DeleteFunc(args, func(key, _ string) bool { return strings.HasSuffix(key, "AMQ_SCHEDULED_DELAY") })
+		c.setProperty(args, "Long", "AMQ_SCHEDULED_DELAY", fmt.Sprint(math.MaxInt64)) // the due time overflows
+	}
+	if repeat == 0 && c.protocol == overJMS {
+		// The client sends null for a value of the wrong type.
+		g.maybe(30, args, pick(g, "Long", "null")+" AMQ_SCHEDULED_REPEAT", "1")
+		g.maybe(30, args, pick(g, "Double", "null", "rawLong")+" AMQ_SCHEDULED_PERIOD", "-1")
+		g.maybe(30, args, pick(g, "rawnull", "rawString")+" AMQ_SCHEDULED_CRON", "")
 	}
 	if repeat > 0 {
 		c.setProperty(args, "Long", "AMQ_SCHEDULED_PERIOD", pick(g, "100", "200"))
@@ -57,7 +72,7 @@ func (g *generator) scheduleBatch(c *connection) (due int) {
 				c.setProperty(args, "Integer", "AMQ_SCHEDULED_REPEAT", pick(g, "1", "5"))
 			}
 			if g.chance(20) {
-				c.setProperty(args, "String", "AMQ_SCHEDULED_CRON", "0 3 1 7 *")
+				c.setProperty(args, "String", "AMQ_SCHEDULED_CRON", pick(g, "0 3 1 7 *", "0/5 3 1 */7 ?"))
 			}
 		case g.chance(85):
 			due += g.scheduleSoon(c, args)

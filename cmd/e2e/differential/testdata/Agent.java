@@ -1,10 +1,12 @@
 import java.io.*;
 import java.net.*;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.*;
 import javax.jms.*;
 import javax.transaction.xa.*;
 import org.apache.activemq.*;
+import org.apache.activemq.broker.scheduler.CronParser;
 import org.apache.activemq.command.*;
 
 /**
@@ -16,6 +18,7 @@ import org.apache.activemq.command.*;
  */
 public class Agent {
   public static void main(String[] args) throws Exception {
+    TimeZone.setDefault(TimeZone.getTimeZone("UTC")); // the zone of CronParser
     ServerSocket listener = new ServerSocket(0, 1000, InetAddress.getLoopbackAddress());
     System.out.println(listener.getLocalPort());
     new Thread(() -> {
@@ -89,11 +92,12 @@ public class Agent {
       case "xa-commit" -> commit();
       case "xa-rollback" -> rollback();
       case "xa-recover" -> listPrepared();
+      case "cron" -> nextCronTime();
       default -> throw new Error("unknown operation " + op);
     }
     if (Set.of("commit", "rollback", "recover", "unsubscribe").contains(op)) unsettled.clear();
     // Most commands are asynchronous. A new producer costs a round trip, which orders them before the next step.
-    if (!Set.of("connect", "send", "disconnect").contains(op)) session.createProducer(null).close();
+    if (!Set.of("connect", "send", "disconnect", "cron").contains(op)) session.createProducer(null).close();
   }
 
   private void connect() throws JMSException {
@@ -120,6 +124,13 @@ public class Agent {
     session = connection.createSession(mode == Session.SESSION_TRANSACTED, mode);
     // A connection with a blocked send cannot create a producer.
     asyncProducer = session.createProducer(null);
+  }
+
+  /** Validates a cron expression, and computes its next time, as the client and the broker do. */
+  private void nextCronTime() throws JMSException {
+    CronParser.validate(args.get("cron"));
+    long next = CronParser.getNextScheduledTime(args.get("cron"), Instant.parse(args.get("after")).toEpochMilli());
+    result.put("next", Instant.ofEpochMilli(next).toString());
   }
 
   private XAResource resource() {
@@ -185,7 +196,7 @@ public class Agent {
     if (args.containsKey("reply-to")) m.setJMSReplyTo(destination("reply-to"));
     for (Map.Entry<String, String> e : args.entrySet()) {
       String[] typeAndName = e.getKey().split(" ", 2);
-      if (typeAndName.length == 2) m.setObjectProperty(typeAndName[1], value(typeAndName[0], e.getValue()));
+      if (typeAndName.length == 2) setProperty(m, typeAndName[0], typeAndName[1], e.getValue());
     }
     boolean async = args.containsKey("async");
     connection.setAlwaysSyncSend(!async);
@@ -199,6 +210,19 @@ public class Agent {
     result.put("message-id", m.getJMSMessageID());
     result.put("timestamp", "" + m.getJMSTimestamp());
     result.put("expires", "" + m.getJMSExpiration());
+  }
+
+  /** Sets a property. A type with the prefix "raw" skips the checks of this client, which other clients lack. */
+  private static void setProperty(javax.jms.Message m, String type, String name, String text) throws JMSException {
+    if (!type.startsWith("raw")) {
+      m.setObjectProperty(name, value(type, text));
+      return;
+    }
+    try {
+      ((ActiveMQMessage) m).setProperty(name, value(type.substring("raw".length()), text));
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   private static Object value(String type, String text) {
