@@ -27,7 +27,7 @@ func TestBrowseRemoveAndDeleteQueue(t *testing.T) {
 	tm := log.Term(t)
 	features := management.Features{
 		Durables:  durable.Load(tm, durable.Config{Routes: route.Default()}, nil, nil, nil),
-		Scheduler: scheduler.New(tm, nil, nil, nil, "UTC"),
+		Scheduler: scheduler.New(tm, nil, nil, nil, scheduler.Config{}),
 	}
 	a := management.NewAdmin(tm, management.AdminConfig{Queues: unloadedQueues{}, Features: features, BodyMax: 1 << 20})
 	for _, id := range []string{"a", "b"} {
