@@ -57,3 +57,5 @@ func (internalClient) Release(int)                     {}
 func (internalClient) Deliver(Delivery)                {}
 func (internalClient) Answer([]Op, Outcome)            {}
 func (internalClient) Evict(string)                    {}
+func (internalClient) Dismiss(string)                  {}
+func (internalClient) ReportLoss(error)                {}

@@ -35,6 +35,9 @@ type Handler interface {
 	AppendHeartbeat(b []byte) []byte
 	// AppendDisconnectError appends a frame with the reason why the server disconnects the client.
 	AppendDisconnectError(b []byte, reason string) []byte
+	// AppendLossError appends a frame that reports a lost message. It appends nothing if the protocol's clients
+	// would close the connection.
+	AppendLossError(b []byte, err error) []byte
 }
 
 // Conn is a client connection. Its reader is the goroutine that runs [Handler.ServeClient]. Only
@@ -63,6 +66,8 @@ type Conn struct {
 	info          atomic.Pointer[clientInfo] // identity of the client; nil before the first login
 	user          atomic.Pointer[auth.User]  // authenticated user, or nil; Server.RefreshUsers replaces it
 	evicted       atomic.Bool                // the server is disconnecting the client
+	dismissed     atomic.Bool                // the client's subscriptions must end; see dismiss
+	released      bool                       // readDismissed has ended them
 	receivedData  bool                       // at least one byte has been read
 	loginDeadline time.Time
 
@@ -124,6 +129,14 @@ type brokerClient struct {
 
 // Evict implements [broker.Client].
 func (c brokerClient) Evict(reason string) { c.conn.Evict(reason) }
+
+// Dismiss implements [broker.Client].
+func (c brokerClient) Dismiss(reason string) { c.conn.dismiss(reason) }
+
+// ReportLoss implements [broker.Client].
+func (c brokerClient) ReportLoss(err error) {
+	c.Write(func(b []byte) []byte { return c.AppendLossError(b, err) })
+}
 
 // Config returns the configuration of the server.
 func (c *Conn) Config() *Config { return &c.s.cfg }
@@ -395,7 +408,14 @@ func (c *Conn) readWithin(p []byte, timeout time.Duration) (int, error) {
 	if timeout > 0 {
 		c.nc.SetReadDeadline(time.Now().Add(timeout))
 	}
-	return c.nc.Read(p)
+	if c.dismissed.Load() { // must follow every change of the deadline; see runDismissal
+		return c.readDismissed(p)
+	}
+	n, err := c.nc.Read(p)
+	if n == 0 && c.dismissed.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
+		return c.readDismissed(p)
+	}
+	return n, err
 }
 
 // prepareRead proposes the buffered operations, and blocks while the client has too many unread

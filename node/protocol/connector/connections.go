@@ -111,8 +111,8 @@ func (c *Conn) Evict(reason string) {
 		if c.webSocket != nil {
 			c.closeAfterFlush() // sends the close frame
 		}
-		time.AfterFunc(evictGrace, c.drop)
 	}
+	time.AfterFunc(evictGrace, c.drop) // also ends the longer wait for a dismissed client
 }
 
 // banList holds the clients whose logins an operator has blocked temporarily.

@@ -73,6 +73,9 @@ func (c *conn) AppendDisconnectError(b []byte, reason string) []byte {
 	return appendError(b, c.stompVersion(), reason, "")
 }
 
+// AppendLossError implements [connector.Handler]. It appends nothing, because most clients disconnect after an ERROR frame.
+func (c *conn) AppendLossError(b []byte, _ error) []byte { return b }
+
 // ServeClient implements [connector.Handler].
 // It answers a refused frame with an ERROR frame, and continues unless the refusal is fatal.
 func (c *conn) ServeClient() error {
