@@ -43,7 +43,7 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 	for _, from := range []string{"/topic/t", "/topic/>", "/temp-topic/t", "/temp-queue/t"} {
 		for _, size := range []int{memoryBytes * 2 / 5, memoryBytes * 9 / 10, memoryBytes * 2} {
 			t.Run(fmt.Sprintf("destination %s, %d bytes", from, size), func(t *testing.T) {
-				b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
+				b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 0), withTopicMemory(memoryBytes))
 				for i := range 10 {
 					hoarder := attach(t, b)
 					name := fmt.Sprint("/topic/of.", i)
@@ -84,7 +84,7 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 // A slightly slow subscriber gets all messages while memory lasts. A stalled one keeps the newest.
 // Total memory is bounded.
 func TestSubscribersShareMemoryLimit(t *testing.T) {
-	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
+	b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 0), withTopicMemory(memoryBytes))
 	p, late := attach(t, b), attach(t, b)
 	sub := late.subscribeTo(t, "/topic/a", 1)
 	for range 4 {
@@ -109,7 +109,7 @@ func TestSubscribersShareMemoryLimit(t *testing.T) {
 
 // A full temporary queue rejects new messages and never drops accepted ones.
 func TestTemporaryQueueDropsNothing(t *testing.T) {
-	b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 10 }))
+	b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 10))
 	c := attach(t, b)
 	for range 100 {
 		c.sendSized(t, "/temp-queue/t", 1)
@@ -126,9 +126,7 @@ func TestTemporaryQueueDropsNothing(t *testing.T) {
 func TestDroppedMessagesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
-		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) {
-			p.SlowSubscriber.Messages = 5
-		}), func(c *broker.Config) {
+		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 5), func(c *broker.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(&said, nil))
 		})
 		c := attach(t, b)

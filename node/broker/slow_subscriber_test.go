@@ -262,7 +262,8 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keep := policy.Default()
 		drop := policy.Default()
-		keep.SlowSubscriber, drop.SlowSubscriber.Messages = policy.SlowSubscriber{Action: policy.Block, Messages: 3}, 3
+		keep.SlowSubscriber = policy.SlowSubscriber{Action: policy.Block, Messages: 3}
+		drop.SlowSubscriber = policy.SlowSubscriber{Action: policy.DropOldest, Messages: 3}
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
 			c.Policies = policy.Table{{Match: destinations(t, "/topic/keep")[0], Policy: keep}}.WithFallback(drop)
 		})
@@ -279,11 +280,12 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 	})
 }
 
-func TestSubscriberLimitAppliesOnlyToDropOldest(t *testing.T) {
+func TestSubscriberLimitYieldsToBlockAndDisconnect(t *testing.T) {
 	for action, want := range map[policy.Action][]string{
-		policy.DropOldest: {"0", "8", "9"},
-		policy.Block:      sequence(10),
-		policy.Disconnect: sequence(10),
+		policy.DropOldest:        {"0", "8", "9"},
+		policy.DisconnectSlowest: {"0", "8", "9"},
+		policy.Block:             sequence(10),
+		policy.Disconnect:        sequence(10),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, slowPolicy(action, 20))
@@ -325,7 +327,7 @@ func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 }
 
 func TestTopicMemoryIsBoundedUnderEveryPolicy(t *testing.T) {
-	for _, action := range []policy.Action{policy.DropOldest, policy.Block, policy.Disconnect} {
+	for _, action := range []policy.Action{policy.DisconnectSlowest, policy.DropOldest, policy.Block, policy.Disconnect} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, slowPolicy(action, 0), func(c *broker.Config) {
 				c.MemoryBytes = memoryBytes

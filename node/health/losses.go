@@ -31,7 +31,10 @@ type lossEntry struct {
 }
 
 // Add counts one lost message. It ignores a new destination once the log has maxLosses entries.
-func (l *LossLog) Add(now time.Time, loss Loss) {
+func (l *LossLog) Add(now time.Time, loss Loss) { l.AddSeveral(now, loss, 1) }
+
+// AddSeveral is like [LossLog.Add], for n messages that were lost at once. n must be positive.
+func (l *LossLog) AddSeveral(now time.Time, loss Loss, n uint64) {
 	key := conditionKey{loss.Kind, loss.Name}
 	entry := l.entries[key]
 	if entry == nil {
@@ -47,6 +50,7 @@ func (l *LossLog) Add(now time.Time, loss Loss) {
 	entry.Target = loss.Target
 	entry.Reason = loss.Reason
 	entry.add(now)
+	entry.count += n - 1
 }
 
 // Recent returns the destinations that lost a message within the last minute, in no particular

@@ -25,8 +25,8 @@
 //     of acknowledgements. At the limit, the consumer waits for the acknowledgements of others.
 //   - "replies" covers the replies that are kept for missing temporary queues.
 //   - "topics" covers topics and temporary queues. A message counts once, plus about 200 bytes per
-//     further subscriber. At the limit, a topic applies its slow-subscriber policy, and a temporary queue
-//     rejects the send.
+//     further subscriber. At the limit, the slowest receiver is disconnected, unless a topic has another
+//     slow-subscriber policy. A temporary queue rejects a send at half of the share.
 //   - "selectors" covers compiled selectors. Selectors above 8 KiB may use seven eighths of it. At the
 //     limit, the subscription or listing is refused. Selector indexes may use three quarters of the same
 //     amount, at about 25 bytes per message and index. Consumers scan the messages that no index covers.

@@ -39,7 +39,7 @@
 //	  - match: /topic/prices.>
 //	    offline-timeout: 72h # remove a durable subscription without a consumer; 0 is never
 //	    slow-subscriber:
-//	      action: block      # or drop-oldest, or disconnect
+//	      action: block      # or disconnect-slowest, drop-oldest or disconnect
 //	      messages: 10000    # backlog of one subscriber; 0 is no limit but memory
 //	      timeout: 30s       # a blocked send is refused after this time; 0 is no limit
 //

@@ -177,16 +177,18 @@ var keys = []Key{
 			"0 means never",
 	},
 	{
-		Name:        "slow-subscriber.action",
-		field:       bind(actionType, func(p *Policy) *Action { return &p.SlowSubscriber.Action }),
-		only:        slowSubscriberRestriction,
-		Description: "Action for a [slow topic subscriber](stomp.md#slow-topic-subscribers): `drop-oldest`, `block` or `disconnect`",
+		Name:  "slow-subscriber.action",
+		field: bind(actionType, func(p *Policy) *Action { return &p.SlowSubscriber.Action }),
+		only:  slowSubscriberRestriction,
+		Description: "Action for a [slow topic subscriber](stomp.md#slow-topic-subscribers): " +
+			"`disconnect-slowest`, `drop-oldest`, `block` or `disconnect`",
 	},
 	{
-		Name:        "slow-subscriber.messages",
-		field:       bind(countType, func(p *Policy) *int64 { return &p.SlowSubscriber.Messages }),
-		only:        slowSubscriberRestriction,
-		Description: "Backlog at which the action applies; 0 means no limit",
+		Name:  "slow-subscriber.messages",
+		field: bind(countType, func(p *Policy) *int64 { return &p.SlowSubscriber.Messages }),
+		only:  slowSubscriberRestriction,
+		Description: "Backlog at which `drop-oldest`, `block` or `disconnect` applies; 0 means no limit. " +
+			"Without `action`, this key replaces `disconnect-slowest` with `drop-oldest`",
 	},
 	{
 		Name:        "slow-subscriber.timeout",

@@ -64,6 +64,7 @@ func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 	if err := p.checkRestrictions(); err != nil {
 		return Rule{}, err
 	}
+	p.inferAction()
 	if err := p.checkCombinations(); err != nil {
 		return Rule{}, err
 	}
@@ -141,12 +142,25 @@ func (p *ruleParser) checkRestrictions() error {
 	return nil
 }
 
+// inferAction selects DropOldest if the rule limits the messages of a backlog, and inherits an action without such a limit.
+func (p *ruleParser) inferAction() {
+	slow := &p.rule.Policy.SlowSubscriber
+	setsOnlyLimit := p.lines["slow-subscriber.messages"] != 0 && p.lines["slow-subscriber.action"] == 0
+	if setsOnlyLimit && slow.Action == DisconnectSlowest {
+		slow.Action = DropOldest
+	}
+}
+
 // checkCombinations returns an error for a setting that has no effect because of another setting.
 func (p *ruleParser) checkCombinations() error {
 	slow := p.rule.Policy.SlowSubscriber
 	if slow.Timeout > 0 && slow.Action != Block {
 		return strictyaml.Errorf(p.lines["slow-subscriber.timeout"],
 			"timeout has no effect with action %s: remove the timeout, or use action %s", slow.Action, Block)
+	}
+	if line := p.lines["slow-subscriber.messages"]; line != 0 && slow.Action == DisconnectSlowest {
+		return strictyaml.Errorf(line,
+			"messages has no effect with action %s: remove messages, or use action %s", slow.Action, Disconnect)
 	}
 	deadLetter := p.rule.Policy.DeadLetter
 	if deadLetter.TTL > 0 && deadLetter.Discard {

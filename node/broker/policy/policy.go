@@ -48,13 +48,17 @@ const (
 	DropOldest Action = "drop-oldest" // drop the subscriber's oldest undelivered messages
 	Block      Action = "block"       // block producers until the backlog has space
 	Disconnect Action = "disconnect"  // close the subscriber's connection
+
+	// DisconnectSlowest lets a backlog use all free topic memory. When that memory is full, the broker closes
+	// the connection that has held the most of it for the longest time.
+	DisconnectSlowest Action = "disconnect-slowest"
 )
 
 // SlowSubscriber limits the backlog of each non-durable subscriber of a topic. The backlog is full
 // when it reaches the message limit or its share of the broker's topic memory.
 type SlowSubscriber struct {
 	Action   Action
-	Messages int64         // maximum undelivered messages, excluding the prefetch; 0 is no limit
+	Messages int64         // maximum undelivered messages, excluding the prefetch; 0 is no limit; DisconnectSlowest ignores it
 	Timeout  time.Duration // how long Block delays a send before refusing it; 0 is no limit
 }
 
@@ -138,7 +142,7 @@ func Default() Policy {
 		DeadLetter: DeadLetter{Queue: "DLQ", Expired: true},
 		Limits:     Limits{Wait: AutoWait},
 
-		SlowSubscriber: SlowSubscriber{Action: DropOldest, Messages: 10000},
+		SlowSubscriber: SlowSubscriber{Action: DisconnectSlowest, Messages: 10000},
 	}
 }
 

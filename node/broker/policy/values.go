@@ -21,7 +21,10 @@ type valueType[T any] struct {
 
 // The types of the values of a rule.
 var (
-	actionType     = valueType[Action]{parse: enumParser("action", DropOldest, Block, Disconnect), format: formatPlain[Action]}
+	actionType = valueType[Action]{
+		parse:  enumParser("action", DisconnectSlowest, DropOldest, Block, Disconnect),
+		format: formatPlain[Action],
+	}
 	boolType       = valueType[bool]{parse: strictyaml.ParseBool, format: formatPlain[bool]}
 	countType      = valueType[int64]{parse: parseCount, format: formatPlain[int64]}
 	durationType   = valueType[time.Duration]{parse: parseDuration, format: time.Duration.String}

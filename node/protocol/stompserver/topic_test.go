@@ -191,8 +191,8 @@ func TestTopicInTransaction(t *testing.T) {
 	})
 }
 
-// A subscriber that does not read loses its oldest messages. It does not block the producer or
-// other subscribers.
+// A subscriber that has its own limit and does not read loses its oldest messages.
+// It does not block the producer or other subscribers.
 func TestSlowSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -284,7 +284,7 @@ func TestTemporaryQueueIsBounded(t *testing.T) {
 		var b *broker.Broker
 		_, address := startServer(t, log, func(c *config) {
 			c.Broker.Close()
-			b = log.Broker(t, func(c *broker.Config) { c.MemoryBytes = 36_000 })
+			b = log.Broker(t, func(c *broker.Config) { c.MemoryBytes = 19_000 })
 			c.Broker = b
 		})
 		c := dial(t, address, "1.2")

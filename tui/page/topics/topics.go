@@ -31,7 +31,7 @@ var Screen = page.Screen{
 var explanation = dialog.Explanation{
 	Title: "topics",
 	Text: "A topic copies each message to all of its subscribers. " +
-		"A non-durable subscriber that reads too slowly may miss messages, which DROPPED counts. " +
+		"A non-durable subscriber that reads too slowly is disconnected, and DROPPED counts the messages that it missed. " +
 		"Totals start at zero after each election.",
 }
 

@@ -111,12 +111,8 @@ func (f *advisoryFeed) addPage() {
 
 // evictForAdvisories disconnects a client whose watcher has overflowed. subscription names the watcher in the log.
 func (p *Peer) evictForAdvisories(subscription string) {
-	p.hub.slow.evicted.Add(1)
-	p.hub.Config.Logger.Warn("slow subscriber disconnected",
-		"subscription", subscription,
-		"client", p.User.ClientID,
-		"remote", p.Address)
-	p.Evict("slow subscriber: too many advisories are unread; subscribe again to receive the current destinations")
+	p.dismissSlow("slow subscriber: too many advisories are unread; subscribe again to receive the current destinations",
+		"subscription", subscription)
 }
 
 func (f *advisoryFeed) forwardEvents() { f.reportDrops() }

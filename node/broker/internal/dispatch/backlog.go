@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"cmp"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -16,10 +15,14 @@ import (
 	"baton/node/broker/limit"
 	"baton/node/broker/policy"
 	"baton/node/broker/selector"
+	"baton/store/record"
 )
 
 // backlogWarnInterval is the minimum time between warnings about one subscriber.
 const backlogWarnInterval = time.Minute
+
+// backlogSetting names the settings that limit a backlog that is not elastic.
+const backlogSetting = "slow-subscriber.messages and --memory, share topics"
 
 // A backlog is the in-memory queue of a non-durable subscription to topics.
 type backlog struct {
@@ -37,18 +40,50 @@ func (d *backlog) refill() {}
 // forwardEvents counts the dropped messages, and wakes a sender if there is space.
 func (d *backlog) forwardEvents() {
 	for _, drop := range d.reportDrops() {
-		topic := d.subscriber.topic
-		client := d.subscriber.client
-		if name, ok := message.TopicOf(drop.Content); ok {
-			topic.Name = name
-		}
-		d.dropped++
-		d.hub.TopicStats.CountDrop(topic, client, drop.Text)
-		if !topic.Temporary() && drop.Overflow {
-			d.hub.monitor.NoteOverflow(topic.Name, client)
-		}
+		d.countDrops(d.topicOf(drop.Content), drop.Cause, 1)
 	}
 	d.wakeWaiter()
+}
+
+// topicOf returns the topic of a message of the backlog. It returns the subscribed topic if m is nil.
+func (d *backlog) topicOf(m *record.Message) destination.Destination {
+	topic := d.subscriber.topic
+	if name, ok := message.TopicOf(m); ok {
+		topic.Name = name
+	}
+	return topic
+}
+
+// countDrops adds n dropped messages to the statistics and the problem list. The caller holds d.mu.
+func (d *backlog) countDrops(topic destination.Destination, why queue.Cause, n uint64) {
+	client := d.subscriber.client
+	d.dropped += n
+	d.hub.TopicStats.CountDrops(topic, client, why.Text, n)
+	switch {
+	case why == queue.Disconnected:
+		d.hub.monitor.NoteDisconnect(topicstats.ListedName(topic), client, n)
+	case why.Overflow && !topic.Temporary():
+		d.hub.monitor.NoteOverflow(topic.Name, client)
+	}
+}
+
+// owner implements elasticQueue.
+func (d *backlog) owner() *Peer { return d.subscriber.peer }
+
+// abandon implements elasticQueue. It counts the messages by topic, because a backlog can hold millions.
+func (d *backlog) abandon() (dropped int) {
+	d.Update(func(q *queue.Queue) {
+		byTopic := map[destination.Destination]uint64{}
+		q.Abandon(func(m *record.Message) {
+			byTopic[d.topicOf(m)]++
+			dropped++
+		})
+		for topic, n := range byTopic {
+			d.countDrops(topic, queue.Disconnected, n)
+		}
+	})
+	d.hub.dropped.Add(uint64(dropped))
+	return dropped
 }
 
 // onDelivery implements role. It counts the delivery in the statistics of its topic.
@@ -73,16 +108,17 @@ type slowSubscribers struct {
 }
 
 // backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the subscriber's
-// own limit applies only if the topic's policy drops messages. A subscriber that forbids silent drops, and has
-// no limit of its own, is disconnected instead when the topic memory is full.
+// own limit applies only if the topic's policy has no limit or drops messages. A subscriber that forbids silent
+// drops, and has no limit of its own, is disconnected instead when the topic memory is full.
 func (t *topicSubscriber) backlogLimit(p *Publication) queue.Limit {
 	topicLimit := queue.Limit{Action: p.Slow.Action, Messages: queue.Unlimited}
-	if n := p.Slow.Messages; n > 0 {
+	isElastic := topicLimit.Action == policy.DisconnectSlowest
+	if n := p.Slow.Messages; n > 0 && !isElastic {
 		topicLimit.Messages = int(min(n, queue.Unlimited))
 	}
 	ownLimit := t.options.Pending
 	hasOwnLimit := ownLimit >= 0
-	if hasOwnLimit && topicLimit.Action == policy.DropOldest {
+	if hasOwnLimit && (isElastic || topicLimit.Action == policy.DropOldest) {
 		return queue.Limit{Action: policy.DropOldest, Messages: min(ownLimit, topicLimit.Messages)}
 	}
 	if t.options.NoSilentDrops && topicLimit.Action == policy.DropOldest {
@@ -100,12 +136,9 @@ func (t *topicSubscriber) addToBacklog(p *Publication, verdict selector.Verdict)
 	if !overflowed {
 		return
 	}
-	t.peer.hub.slow.evicted.Add(1)
-	t.logger().Warn("slow subscriber disconnected")
-	reason := fmt.Sprintf(
-		"slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription",
-		p.To)
-	t.peer.Evict(reason)
+	err := limit.WithRemedy(backlogSetting, "consume faster, or use a durable subscription",
+		"slow subscriber: the backlog for %s is full and was dropped", p.To)
+	t.peer.dismissSlow(err.Error(), "subscription", t.name)
 }
 
 func (t *topicSubscriber) logger() *slog.Logger {
@@ -133,7 +166,7 @@ type BacklogFullError struct {
 func (e *BacklogFullError) Error() string { return e.Unwrap().Error() }
 
 func (e *BacklogFullError) Unwrap() error {
-	return limit.Errorf("slow-subscriber.messages and --memory, share topics",
+	return limit.Errorf(backlogSetting,
 		"%w: the backlog of a subscriber of %s is full", brokererr.ErrFull, e.subscription)
 }
 

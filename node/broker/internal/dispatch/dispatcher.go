@@ -26,6 +26,7 @@ type dispatcher struct {
 	state   lifecycle
 	running bool // runDispatch is running, or Hub.Applied will start it
 	held    bool // no dispatch may start yet; see storedQueue.attachWildcards
+	listed  bool // the queue is in Hub.elasticQueues
 	timer   *time.Timer
 	due     time.Time // time at which the timer fires
 	idle    []func()  // callbacks to run under mu when the queue becomes idle
@@ -274,7 +275,14 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 // newMemoryQueue returns the dispatcher of an in-memory queue. See queue.Memory for releaseDelivered.
 func (h *Hub) newMemoryQueue(name string, p policy.Policy, releaseDelivered bool, r role) *dispatcher {
 	_, isSubscriber := r.(*backlog)
-	memory := &queue.Memory{Budget: h.inMemory, ReleaseDelivered: releaseDelivered, MayReleaseDelivered: isSubscriber}
+	_, isTemporary := r.(*temporaryQueue)
+	memory := &queue.Memory{
+		Budget:              h.inMemory,
+		Elastic:             h.elastic,
+		Temporary:           isTemporary,
+		ReleaseDelivered:    releaseDelivered,
+		MayReleaseDelivered: isSubscriber,
+	}
 	return newDispatcher(h, name, p, memory, r)
 }
 
@@ -298,10 +306,16 @@ func (d *dispatcher) countDrop(drop queue.Drop) {
 func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.state != closed {
-		disconnect = d.queue.Put(p, limit)
-		d.afterChange()
+	return d.state != closed && d.putLocked(p, limit)
+}
+
+// putLocked is like putMessage, for a queue that is not closed. The caller holds d.mu.
+func (d *dispatcher) putLocked(p *queue.Payload, limit queue.Limit) (disconnect bool) {
+	disconnect = d.queue.Put(p, limit)
+	if !d.listed && limit.Action == policy.DisconnectSlowest {
+		d.hub.elasticQueues.setListed(d, true)
 	}
+	d.afterChange()
 	return disconnect
 }
 
@@ -314,6 +328,7 @@ func (d *dispatcher) discardQueue() {
 	}
 	d.state = closed
 	d.queue.Discard()
+	d.hub.elasticQueues.setListed(d, false)
 	if d.timer != nil {
 		d.timer.Stop()
 	}

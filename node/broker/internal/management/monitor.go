@@ -44,7 +44,7 @@ func (m *Monitor) NoteDeadLetter(name, target string, cause queue.Cause) {
 	if cause.Expired() {
 		loss.Kind = health.MessagesExpiring
 	}
-	m.addLoss(loss)
+	m.addLoss(loss, 1)
 }
 
 // NoteConsumed records that n messages have left a queue because consumers acknowledged them.
@@ -68,14 +68,19 @@ func (a *Admin) TakeConsumed() map[string]uint64 {
 
 // NoteOverflow records a message that the full backlog of a client has dropped.
 func (m *Monitor) NoteOverflow(topic, client string) {
-	m.addLoss(health.Loss{Kind: health.TopicDropping, Name: topic, Reason: client + " is too slow"})
+	m.addLoss(health.Loss{Kind: health.TopicDropping, Name: topic, Reason: client + " is too slow"}, 1)
 }
 
-func (m *Monitor) addLoss(x health.Loss) {
+// NoteDisconnect records n messages that were dropped because a slow client was disconnected. n must be positive.
+func (m *Monitor) NoteDisconnect(topic, client string, n uint64) {
+	m.addLoss(health.Loss{Kind: health.TopicDropping, Name: topic, Reason: client + " was too slow, and was disconnected"}, n)
+}
+
+func (m *Monitor) addLoss(x health.Loss, n uint64) {
 	now := m.term.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.losses.Add(now, x)
+	m.losses.AddSeveral(now, x, n)
 }
 
 // Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].

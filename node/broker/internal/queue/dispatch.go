@@ -203,8 +203,8 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	}
 	content = WithoutUnfilteredMark(content)
 	m.unfiltered = false
-	if mem := q.cfg.Memory; mem != nil && mem.releasesDelivered(q.used) {
-		q.freePayload(m)
+	if q.isInMemory() {
+		q.releaseDelivered(m)
 	}
 	c.addDelivery(m, now)
 	q.recent.add(now)

@@ -25,7 +25,8 @@ type level struct {
 	// inherited is the highest sequence number that existed when the queue was loaded. An earlier
 	// leader may have delivered the messages up to this number, so they get the redelivered flag.
 	inherited record.Sequence
-	ahead     *lookahead // nil unless blocked message groups have filled the window
+	ahead     *lookahead      // nil unless blocked message groups have filled the window
+	limited   record.Sequence // where oldestLimited continues its search
 
 	returned *returnedSet // waiting messages that have returned while the queue had selector consumers
 	version  version      // version of the latest return

@@ -14,7 +14,7 @@ import (
 )
 
 // exceedsShare reports whether an in-memory queue of this size uses too much of the budget. A queue
-// may be as large as half the budget minus the total usage of all queues. The other half is
+// may be as large as half the budget minus its total usage. The other half is
 // reserved so that each queue can keep its newest message.
 func (m *Memory) exceedsShare(bytes int) bool {
 	share := m.Budget.Limit()/2 - m.Budget.Used()
@@ -25,6 +25,11 @@ func (m *Memory) exceedsShare(bytes int) bool {
 // non-durable topic subscribers use such queues.
 type Memory struct {
 	Budget *budget.Budget // memory limit that all in-memory queues share
+	// Elastic counts the elastic messages instead of Budget, so that they do not reduce the room of the others. They
+	// may use what is free of Budget. The caller enforces that; see [Queue.Lag].
+	Elastic *budget.Budget
+	// Temporary is true for a temporary queue. Its messages are elastic, and may use half of Budget.
+	Temporary bool
 	// ReleaseDelivered frees a message at delivery instead of at its
 	// acknowledgement. The queue cannot redeliver such a message.
 	ReleaseDelivered bool
@@ -33,13 +38,31 @@ type Memory struct {
 	MayReleaseDelivered bool
 }
 
+// budgetFor returns the budget for elastic messages, or the one for the others.
+func (m *Memory) budgetFor(elastic bool) *budget.Budget {
+	if elastic {
+		return m.Elastic
+	}
+	return m.Budget
+}
+
 // releasesDelivered reports whether a queue of this size frees a message at its delivery. The delivered messages
 // that all queues keep with MayReleaseDelivered stay within a quarter of the budget.
 func (m *Memory) releasesDelivered(bytes int) bool {
 	if m.ReleaseDelivered {
 		return true
 	}
-	return m.MayReleaseDelivered && m.Budget.Used()+int64(bytes) > m.Budget.Limit()/4
+	return m.MayReleaseDelivered && m.Budget.Used()+m.Elastic.Used()+int64(bytes) > m.Budget.Limit()/4
+}
+
+// releaseDelivered frees a message of an in-memory queue at its delivery, unless the queue keeps it for a redelivery.
+func (q *Queue) releaseDelivered(m *Message) {
+	memory := q.cfg.Memory
+	if memory.releasesDelivered(q.used + q.elastic) {
+		q.freePayload(m)
+	} else if !memory.Temporary {
+		q.lag.remove(m)
+	}
 }
 
 // Limit bounds the backlog of an in-memory queue. The shared Budget applies in addition.
@@ -64,22 +87,37 @@ type Demand struct {
 // message, and for each further queue that holds a Payload.
 const entryBytes = 208
 
-// A Payload is a message that several in-memory queues share. It is charged to the Budget once.
+// A Payload is a message that several in-memory queues share. It is charged at most once to each budget.
 type Payload struct {
 	Content *record.Message // the message; callers must not modify it
 	Size    int             // bytes charged to the Budget
-	users   atomic.Int32
+	// Published is the time of the publication in milliseconds, on the clock that the caller passes to Queue.Lag.
+	// It must not change after the first Put.
+	Published int64
+
+	users, elasticUsers atomic.Int32
+}
+
+// usersFor returns the number of elastic messages that have the payload, or the number of the others.
+func (p *Payload) usersFor(elastic bool) *atomic.Int32 {
+	if elastic {
+		return &p.elasticUsers
+	}
+	return &p.users
 }
 
 // Fits reports whether an in-memory queue has the requested capacity. An empty queue accepts even a
 // request that exceeds its limits, because waiting would not help.
 func (q *Queue) Fits(demand Demand) bool {
-	count := q.countUndelivered() + q.reserved.messages
+	count := q.countLimited() + q.reserved.messages
 	needed := count + demand.Messages
 	// Messages that the consumers can take at once do not count toward the limit.
 	tooMany := count > 0 && needed > demand.Limit && needed-q.freePrefetch() > demand.Limit
 	if tooMany {
 		return false
+	}
+	if q.cfg.Memory.Temporary {
+		return q.fitsTemporary(demand.Bytes)
 	}
 	shared := q.cfg.Memory.Budget
 	bytes := q.used + q.reserved.bytes
@@ -90,6 +128,17 @@ func (q *Queue) Fits(demand Demand) bool {
 	return !q.cfg.Memory.exceedsShare(bytes + demand.Bytes)
 }
 
+// fitsTemporary is Fits for a temporary queue. The elastic messages of other queues do not reduce its room.
+func (q *Queue) fitsTemporary(bytes int) bool {
+	shared := q.cfg.Memory.Budget
+	room := min(shared.Limit()/2, shared.Limit()-shared.Used())
+	held := q.elastic + q.reserved.bytes
+	if held == 0 {
+		return room > 0
+	}
+	return int64(held+bytes) <= room
+}
+
 // Reserve reserves the requested capacity if it is available. The caller must later call Unreserve,
 // even if it adds the messages with Put.
 func (q *Queue) Reserve(d Demand) bool {
@@ -98,7 +147,8 @@ func (q *Queue) Reserve(d Demand) bool {
 	}
 	q.reserved.messages += d.Messages
 	q.reserved.bytes += d.Bytes
-	q.cfg.Memory.Budget.ForceAcquire(int64(d.Messages * entryBytes))
+	memory := q.cfg.Memory
+	memory.budgetFor(memory.Temporary).ForceAcquire(int64(d.Messages * entryBytes))
 	return true
 }
 
@@ -106,7 +156,8 @@ func (q *Queue) Reserve(d Demand) bool {
 func (q *Queue) Unreserve(messages, bytes int) {
 	q.reserved.messages -= messages
 	q.reserved.bytes -= bytes
-	q.cfg.Memory.Budget.Release(int64(messages * entryBytes))
+	memory := q.cfg.Memory
+	memory.budgetFor(memory.Temporary).Release(int64(messages * entryBytes))
 }
 
 func (q *Queue) countUndelivered() (n int) {
@@ -115,6 +166,9 @@ func (q *Queue) countUndelivered() (n int) {
 	}
 	return n
 }
+
+// countLimited returns the number of undelivered messages that count toward Limit.Messages. Elastic messages do not.
+func (q *Queue) countLimited() int { return max(q.countUndelivered()-q.lag.messages, 0) }
 
 // freePrefetch returns how many more messages the prefetch limits of all consumers allow.
 func (q *Queue) freePrefetch() (n int) {
@@ -127,21 +181,22 @@ func (q *Queue) freePrefetch() (n int) {
 // Causes of the drops from a full backlog; see TakeDrops.
 var (
 	backlogFull  = Cause{Overflow: true, Text: "the subscriber's backlog is full"}
-	disconnected = Cause{Overflow: true, Text: "the subscriber was disconnected because its backlog was full"}
+	Disconnected = Cause{Overflow: true, Text: "the subscriber was disconnected because its backlog was full"}
 )
 
 // Put adds a message to an in-memory queue and enforces the limit. With policy.Block it drops
 // nothing, because the sender has reserved capacity. With policy.Disconnect it drops a full backlog
 // and all later messages, so that the consumer sees no gap. Put returns true when that overflow
-// first occurs, and the caller must then disconnect the consumer.
+// first occurs, and the caller must then disconnect the consumer. With policy.DisconnectSlowest the message
+// is elastic, and Put enforces no limit.
 func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.overflowed {
-		q.lost = append(q.lost, Drop{Cause: disconnected, Content: p.Content})
+		q.lost = append(q.lost, Drop{Cause: Disconnected, Content: p.Content})
 		return false
 	}
 
 	m := q.appendPayload(p, limit)
-	q.chargePayload(p)
+	q.chargePayload(m)
 
 	if limit.Action == policy.DropOldest {
 		q.trimBacklog(m, limit.Messages)
@@ -169,6 +224,7 @@ func (q *Queue) appendPayload(p *Payload, limit Limit) *Message {
 	m.content = content
 	m.payload = p
 	m.droppable = limit.Action == policy.DropOldest
+	m.elastic = limit.Action == policy.DisconnectSlowest
 	m.unfiltered = limit.Unfiltered
 	l.waiting = append(l.waiting, m)
 	return m
@@ -176,13 +232,19 @@ func (q *Queue) appendPayload(p *Payload, limit Limit) *Message {
 
 // chargePayload charges a new message to the queue and to the shared budget. The budget counts the content once,
 // and only an entry for each further queue.
-func (q *Queue) chargePayload(p *Payload) {
-	q.used += p.Size
-	isFirstUser := p.users.Add(1) == 1
-	if isFirstUser {
-		q.cfg.Memory.Budget.ForceAcquire(int64(p.Size))
+func (q *Queue) chargePayload(m *Message) {
+	if m.elastic {
+		q.elastic += m.Size
+		q.lag.add(m)
 	} else {
-		q.cfg.Memory.Budget.ForceAcquire(entryBytes)
+		q.used += m.Size
+	}
+	shared := q.cfg.Memory.budgetFor(m.elastic)
+	isFirstUser := m.payload.usersFor(m.elastic).Add(1) == 1
+	if isFirstUser {
+		shared.ForceAcquire(int64(m.Size))
+	} else {
+		shared.ForceAcquire(entryBytes)
 	}
 }
 
@@ -191,7 +253,7 @@ func (q *Queue) overflow() {
 	q.overflowed = true
 	for _, l := range q.levels {
 		for _, m := range l.waiting {
-			q.dropMessage(m, disconnected)
+			q.dropMessage(m, Disconnected)
 		}
 		l.waiting = nil
 	}
@@ -199,7 +261,7 @@ func (q *Queue) overflow() {
 
 // overLimit reports whether the backlog exceeds its limits and contains more than one message.
 func (q *Queue) overLimit(limit int) bool {
-	n := q.countUndelivered()
+	n := q.countLimited()
 	if n <= 1 {
 		return false
 	}
@@ -238,21 +300,36 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 }
 
 // dropOldest drops the oldest message of the lowest priority, and reports whether it dropped one.
-// It skips a priority level whose oldest message is not droppable or is the message to keep.
+// It skips a priority level whose oldest message is not droppable or is the message to keep. It passes over the
+// elastic messages of a wildcard subscriber.
 func (q *Queue) dropOldest(keep *Message) bool {
 	for _, l := range slices.Backward(q.levels) {
-		if len(l.waiting) == 0 {
+		i := l.oldestLimited()
+		if i == len(l.waiting) {
 			continue
 		}
-		oldest := l.waiting[0]
+		oldest := l.waiting[i]
 		if oldest == keep || !oldest.droppable {
 			continue
 		}
-		l.removeWaiting(0)
+		l.removeWaiting(i)
 		q.dropMessage(oldest, backlogFull)
 		return true
 	}
 	return false
+}
+
+// oldestLimited returns the position of the first waiting message that is not elastic, or len(l.waiting). It passes
+// each elastic message only once, so it can miss a message that was requeued among those.
+func (l *level) oldestLimited() int {
+	if len(l.waiting) == 0 || !l.waiting[0].elastic {
+		return 0
+	}
+	i, _ := l.searchWaiting(l.limited)
+	for ; i < len(l.waiting) && l.waiting[i].elastic; i++ {
+		l.limited = l.waiting[i].Sequence + 1
+	}
+	return i
 }
 
 // dropMessage drops a message from an in-memory queue and records the reason. m must not be in the
@@ -270,12 +347,18 @@ func (q *Queue) freePayload(m *Message) {
 		return
 	}
 	q.unindexMessage(m.level, m.Sequence)
-	q.used -= m.Size
-	wasLastUser := m.payload.users.Add(-1) == 0
-	if wasLastUser {
-		q.cfg.Memory.Budget.Release(int64(m.Size))
+	if m.elastic {
+		q.elastic -= m.Size
+		q.lag.remove(m)
 	} else {
-		q.cfg.Memory.Budget.Release(entryBytes)
+		q.used -= m.Size
+	}
+	shared := q.cfg.Memory.budgetFor(m.elastic)
+	wasLastUser := m.payload.usersFor(m.elastic).Add(-1) == 0
+	if wasLastUser {
+		shared.Release(int64(m.Size))
+	} else {
+		shared.Release(entryBytes)
 	}
 	m.payload = nil
 	m.content = nil

@@ -38,6 +38,8 @@ type Message struct {
 	state      state
 	delivered  bool            // the message was delivered at least once
 	countDirty bool            // Redeliveries must be stored in the log
+	elastic    bool            // the payload is charged to Memory.Elastic
+	lagging    bool            // the message counts in Queue.lag
 	exempt     uint32          // part of Redeliveries that the default redelivery limit does not count
 	until      time.Time       // redelivery time of a deferred message
 	content    *record.Message // cached message; nil until it is read from the log

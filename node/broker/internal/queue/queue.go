@@ -70,9 +70,11 @@ type Queue struct {
 	unexpired int64              // earliest deadline that Expire has ignored because of isParkingFull; 0 if none
 
 	lost       []Drop                        // see TakeDrops
-	used       int                           // bytes held by an in-memory queue
+	used       int                           // bytes of an in-memory queue's messages, except for the elastic ones
 	reserved   struct{ messages, bytes int } // capacity that senders reserved in an in-memory queue
-	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
+	overflowed bool                          // the backlog was dropped, and so are all later messages; see Put
+	elastic    int                           // bytes of the elastic messages
+	lag        lag                           // see Lag
 
 	cached int64       // bytes of cached contents
 	recent rateCounter // recent delivery rate; only tunes read-ahead

@@ -183,8 +183,8 @@ func (s *Table) CountDelivery(delivery *queue.Delivery, source DeliverySource) {
 	s.CountersFor(topic, SubscribedMax).delivered.Add(1)
 }
 
-// CountDrop counts a dropped message of a regular or temporary topic. subscriber may be empty.
-func (s *Table) CountDrop(topic destination.Destination, subscriber, reason string) {
+// CountDrops counts n dropped messages of a regular or temporary topic. subscriber may be empty.
+func (s *Table) CountDrops(topic destination.Destination, subscriber, reason string, n uint64) {
 	c := &s.temporary
 	if !topic.Temporary() {
 		c = s.CountersFor(topic.Name, TopicsMax)
@@ -194,7 +194,7 @@ func (s *Table) CountDrop(topic destination.Destination, subscriber, reason stri
 		Subscriber: subscriber,
 		Reason:     fmt.Sprintf("%.*s", logsummary.ReasonMax, reason),
 	})
-	c.dropped.Add(1)
+	c.dropped.Add(n)
 }
 
 // Totals is a copy of the counters of one topic.

@@ -1,0 +1,98 @@
+package stompserver_test
+
+import (
+	"crypto/tls"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/cmd/batontest/memnet"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/connector"
+)
+
+// A dismissalTest has a subscriber that has stopped reading, and whose backlog was dropped.
+type dismissalTest struct {
+	server  *connector.Server
+	address string
+	slow    *client
+	other   *client
+}
+
+func newDismissalTest(t *testing.T, transport string) *dismissalTest {
+	log := brokertest.NewLog()
+	withTLS, dialer := enableTLS(t, true)
+	x := &dismissalTest{}
+	x.server, x.address = startServer(t, log, withTLS, enableWebSocket, func(c *config) {
+		c.Broker.Close()
+		c.Broker = log.Broker(t, func(c *broker.Config) { c.MemoryBytes = 1 << 20 })
+	})
+	x.slow = dialRaw(t, x.address)
+	switch transport {
+	case "TLS":
+		x.slow = newClient(t, tls.Client(x.slow.Socket, dialer))
+	case "WebSocket":
+		x.slow = upgrade(x.slow).client
+	}
+	x.slow.connect("1.2", "client-id:slow", "heart-beat:1000,0")
+	x.slow.listen("1", "/topic/t")
+	x.slow.listen("2", "/queue/work", "ack:client")
+	x.other = dial(t, x.address, "1.2")
+	x.other.publish("work", "job")
+	for range 400 {
+		x.other.post("/topic/t", strings.Repeat("x", 20_000))
+	}
+	return x
+}
+
+func TestPausedSubscriberReadsWhyItWasDisconnected(t *testing.T) {
+	for _, transport := range []string{"TCP", "TLS", "WebSocket"} {
+		t.Run(transport, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				x := newDismissalTest(t, transport)
+				batontest.AdvanceClock(time.Second)
+				dial(t, x.address, "1.2", "client-id:slow")
+				x.other.listen("1", "/queue/work")
+				x.other.wantBodies("job")
+
+				batontest.AdvanceClock(9 * time.Minute)
+				x.slow.send("work", "sent before the error was read")
+				x.other.wantBodies("sent before the error was read")
+				for {
+					f, err := x.slow.Read(patience)
+					require.NoError(t, err)
+					if f.Command == "ERROR" {
+						require.Contains(t, f.Get("message"), "--memory, share topics")
+						break
+					}
+				}
+				x.slow.wantClosed()
+			})
+		})
+	}
+}
+
+func TestDismissedConnectionEnds(t *testing.T) {
+	for name, end := range map[string]func(*testing.T, *dismissalTest){
+		"the timeout expires": func(*testing.T, *dismissalTest) { batontest.AdvanceClock(10 * time.Minute) },
+		"the client closes":   func(_ *testing.T, x *dismissalTest) { x.slow.Socket.Close() },
+		"an operator disconnects": func(t *testing.T, x *dismissalTest) {
+			require.NoError(t, x.server.Disconnect(1, 0))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				x := newDismissalTest(t, "TCP")
+				batontest.AdvanceClock(time.Second)
+				require.Equal(t, 2, x.server.Stats().Connections)
+				end(t, x)
+				batontest.AdvanceClock(time.Second)
+				require.Equal(t, 1, x.server.Stats().Connections)
+			})
+		})
+	}
+}
