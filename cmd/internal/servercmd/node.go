@@ -57,9 +57,10 @@ console and the metrics while a queue exceeds its depth or age threshold, or has
 messages but no consumer. The queues and topics under "declare" exist from the
 start.
 
-The slow-subscriber policy applies when a non-durable subscriber's backlog reaches
-the "messages" limit (default 10000, 0 means no limit) or its part of the
-share "topics" of --memory. The default action, "drop-oldest", drops the oldest
+The default slow-subscriber action, "disconnect-slowest", closes the connection of
+the slowest non-durable subscriber when the share "topics" of --memory is full.
+The other actions apply when a backlog reaches the "messages" limit (default 10000,
+0 means no limit) or its part of that share. "drop-oldest" drops the oldest
 messages. "disconnect" closes the subscriber's connection. "block" makes producers
 wait. A blocked send fails after "timeout" (default 0, which means no limit).
 
