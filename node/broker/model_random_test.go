@@ -465,7 +465,9 @@ func (r *modelRun) send(c *modelClient, s modelSend) {
 	s.number, s.copies = len(r.sends)+1, nil
 	r.sends = append(r.sends, &s)
 	r.model.joinConsumerGroups(s.to)
-	r.model.route(&s)
+	if c.tx == nil {
+		r.model.route(&s)
+	}
 	m := record.Message{
 		Priority: s.priority,
 		Deadline: s.deadline,
@@ -573,10 +575,29 @@ func (r *modelRun) beginOrEndTransaction(c *modelClient) {
 	case r.oneIn(4):
 		r.rollBack(c)
 	default:
-		receipt := r.expect(c.tx)
-		r.logf("%s commits, with receipt %s", c.name, receipt)
-		c.tx, c.committing = nil, c.tx
-		require.NoError(r.t, r.call(func() error { return c.session.Commit("tx", receipt) }))
+		r.commit(c)
+	}
+}
+
+// commit routes the sends of the client's transaction. Their copies can make it too large.
+func (r *modelRun) commit(c *modelClient) {
+	tx := c.tx
+	for _, s := range tx.sends {
+		r.model.route(s)
+	}
+	receipt := r.expect(tx)
+	r.logf("%s commits, with receipt %s", c.name, receipt)
+	c.tx, c.committing = nil, tx
+	err := r.call(func() error { return c.session.Commit("tx", receipt) })
+	if _, exceeded := errors.AsType[*limit.Error](err); !exceeded {
+		require.NoError(r.t, err)
+		return
+	}
+	r.logf("    refused: %v", err)
+	delete(r.receipts, receipt)
+	c.committing = nil
+	for _, x := range tx.acks {
+		r.model.restore(x)
 	}
 }
 

@@ -65,7 +65,7 @@ type modelSend struct {
 	priority     uint8
 	deadline     int64 // Unix milliseconds; 0 is no expiry
 
-	copies []*modelCopy // one for each target at the time of the send
+	copies []*modelCopy // one for each target at the time of the send, or of its commit
 }
 
 // A dedupKey identifies a send for deduplication. A send without an ID is never a duplicate.
@@ -137,7 +137,7 @@ type modelGroup struct {
 type modelConsumer struct {
 	name        string
 	queues      []*modelQueue
-	selector    string // "" for a durable subscription, whose selector applies at the send
+	selector    string // "" for a durable subscription, whose selector applies when the message is routed
 	mode        broker.Mode
 	prefetch    int
 	awaitingAck []*modelCopy // in delivery order

@@ -58,7 +58,7 @@ func TestSubscriptionLifecycle(t *testing.T) {
 	first, err := client.Subscribe(o)
 	require.NoError(t, err)
 	var queues []string
-	c.table.EachQueue(nil, "t", &topicindex.Selection{}, func(queue string, _ selector.Verdict) {
+	c.table.EachQueue(nil, nil, "t", &topicindex.Selection{}, func(queue string, _ selector.Verdict) {
 		queues = append(queues, queue)
 	})
 	require.Equal(t, []string{first.Queue}, queues)

@@ -48,19 +48,22 @@ func (ds *Table) warnUnroutedGroups() {
 }
 
 // GroupQueues returns the queues of the consumer groups of a route target that receive a message from
-// a topic. It reuses buffer.
+// a topic. It reuses buffer. view may be nil.
 func (ds *Table) GroupQueues(
-	buffer []route.GroupQueue, target *route.Target, topic string, selection *topicindex.Selection,
+	view *View, buffer []route.GroupQueue, target *route.Target, topic string, selection *topicindex.Selection,
 ) []route.GroupQueue {
 	queues := buffer[:0]
 	ds.mu.RLock()
 	for g := range ds.groups[target].PatternsMatching(topic) {
-		queues = append(queues, route.GroupQueue{Name: g.Queue})
+		if view.useGroupLocked(g) {
+			queues = append(queues, route.GroupQueue{Name: g.Queue})
+		}
 	}
 	ds.mu.RUnlock()
 	if !target.SelectorAware() {
 		return queues
 	}
+	view.holdSelectors()
 	selection.SetSource(destination.TopicNamed(topic))
 	ds.selectors.byQueue.Prepare(selection)
 	selected := queues[:0]

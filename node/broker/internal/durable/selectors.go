@@ -39,6 +39,8 @@ type selectorTable struct {
 	memory *budget.Budget
 	writes *worklist.List[*consumerSelector] // selectors whose records are out of date
 
+	changing sync.RWMutex // locked before mu to change byQueue; a View locks it for reading
+
 	mu        sync.RWMutex
 	byQueue   topicindex.Table[*consumerSelector]
 	inherited map[selectorKey][]*consumerSelector // selectors whose consumers have not reconnected
@@ -127,6 +129,8 @@ func (t *selectorTable) add(
 	if s != nil {
 		key.text = s.String()
 	}
+	t.changing.Lock()
+	defer t.changing.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	entry, err := t.takeOrCreateLocked(key, s)
@@ -197,6 +201,8 @@ func (t *selectorTable) runWrites() {
 
 // forgetRemoved deletes the selectors whose removal is committed from the table, and releases their memory.
 func (t *selectorTable) forgetRemoved(removed []*consumerSelector) {
+	t.changing.Lock()
+	defer t.changing.Unlock()
 	t.mu.Lock()
 	for _, x := range removed {
 		if !x.removed { // a selector can be in the list twice

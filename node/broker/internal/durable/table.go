@@ -18,6 +18,7 @@ import (
 	"cmp"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"baton/node/broker/budget"
 	"baton/node/broker/destination"
@@ -76,6 +77,8 @@ type Table struct {
 	selectors *selectorTable
 	purges    *worklist.List[string] // names of queues for runPurges
 	orphans   *worklist.List[key]    // subscriptions of generated client IDs whose connection has ended
+
+	lastNumber atomic.Uint64 // of a subscription; changed while mu is held
 
 	mu      sync.RWMutex // guards the fields below
 	byID    map[key]*subscription
@@ -143,6 +146,7 @@ type key struct{ client, name string }
 type subscription struct {
 	record.Subscribe
 	created   record.Position // position of the record that created the queue
+	number    uint64          // rises with each new subscription; see View
 	queue     string
 	topics    []destination.Destination // the parts of Destination
 	groups    []route.Group             // the topics and route targets of a consumer group
@@ -346,6 +350,11 @@ func (ds *Table) replaceLocked(id key, sub *subscription) (old *subscription) {
 		ds.weight -= weightOf(old.Destination)
 	}
 	if sub != nil {
+		if old != nil && old.queue == sub.queue {
+			sub.number = old.number
+		} else {
+			sub.number = ds.lastNumber.Add(1)
+		}
 		ds.byID[id] = sub
 		ds.weight += weightOf(sub.Destination)
 		ds.indexSubscription(sub)
@@ -400,10 +409,10 @@ func (ds *Table) Describe(stored index.Subscription) (queue string, topics []des
 var candidateLists = sync.Pool{New: func() any { return new([]*subscription) }}
 
 // EachQueue calls f with the queue of each durable subscription that receives a message from a topic. The
-// verdict is Match or Undecided. from is the sender, or nil if the broker sends. EachQueue holds no lock
-// while it evaluates selectors or calls f.
+// verdict is Match or Undecided. from is the sender, or nil if the broker sends. view may be nil. EachQueue
+// holds no lock while it evaluates selectors or calls f.
 func (ds *Table) EachQueue(
-	from *access.Identity, topic string, selection *topicindex.Selection, f func(queue string, v selector.Verdict),
+	view *View, from *access.Identity, topic string, selection *topicindex.Selection, f func(queue string, v selector.Verdict),
 ) {
 	buffer := candidateLists.Get().(*[]*subscription)
 	ds.byTopic.Prepare(selection)
@@ -412,6 +421,9 @@ func (ds *Table) EachQueue(
 	ds.mu.RUnlock()
 	seen := map[*subscription]bool{} // overlapping patterns of one subscription must not cause duplicates
 	for _, sub := range candidates {
+		if !view.includes(sub) {
+			continue
+		}
 		if len(sub.topics) > 1 {
 			if seen[sub] {
 				continue

@@ -145,6 +145,12 @@ func (s *DemandSum) Add(need capacity.Batch) {
 	}
 }
 
+// Merge adds another sum, which it does not retain.
+func (s *DemandSum) Merge(other *DemandSum) {
+	s.Add(other.Batch)
+	s.ScheduleWait = max(s.ScheduleWait, other.ScheduleWait)
+}
+
 // FindTarget returns the target for a queue, or nil.
 func (s *DemandSum) FindTarget(queue string) *capacity.Target {
 	const searchedMax = 8

@@ -19,7 +19,9 @@ import (
 // publication if the topic has non-durable subscribers. It also attaches the topic's counters.
 func (r *Router) routeToTopic(d destination.Destination, m *record.Message, original string) {
 	targetsBefore := len(r.targets)
-	r.addDurableTargets(d, m, original)
+	if !r.inMemoryOnly {
+		r.addDurableTargets(d, m, original)
+	}
 	hasDurableCopies := len(r.targets) > targetsBefore
 
 	// Only a limited number of topics get counters. A higher limit applies if the topic has subscribers.
@@ -45,12 +47,11 @@ func (r *Router) addDurableTargets(d destination.Destination, m *record.Message,
 	stored := m
 	copyDiffers := copyTarget.deadline != m.Deadline || original != ""
 	if copyDiffers { // selectors must see the copy that is delivered
-		stored = r.gate.copyMessage(m, d, original)
-		stored.Deadline = copyTarget.deadline
+		stored = r.copyMessage(m, d, original)
 	}
 
 	r.selection = topicindex.Select(stored, cmp.Or(original, copyTarget.topic), &r.hub.Evaluations)
-	r.hub.Durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
+	r.hub.Durables.EachQueue(r.view(), sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
 		copyTarget.queue = queue
 		copyTarget.unfiltered = verdict == selector.Undecided
 		r.targets = append(r.targets, copyTarget)

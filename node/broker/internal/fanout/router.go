@@ -40,6 +40,8 @@ type Router struct {
 	hub  *dispatch.Hub
 	from *dispatch.Peer // the sending session; nil if the broker itself sends
 
+	inMemoryOnly bool // see InMemoryOnly
+
 	resolver  route.Resolver
 	env       routeEnvironment
 	selection topicindex.Selection // used by routeToTopic; a field avoids an allocation
@@ -143,6 +145,9 @@ func (r *Router) ResolveTargets(to []destination.Destination, m *record.Message)
 		return err
 	}
 
+	if r.inMemoryOnly {
+		r.DropTargets()
+	}
 	return r.reserveTargets(m.Priority)
 }
 
@@ -190,6 +195,9 @@ func (r *Router) addDestination(d destination.Destination, m *record.Message, or
 	case destination.Topic:
 		r.routeToTopic(d, m, original)
 	default:
+		if r.view() != nil { // ResolveTemporaries has added this copy
+			return nil
+		}
 		return r.routeToTemporary(d, m)
 	}
 	return r.checkCopies()
@@ -312,7 +320,7 @@ func (r *Router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 // value of the original destination header, or "".
 func (r *Router) addPublication(p dispatch.Publication, m *record.Message, original string) {
 	p.From = r.from
-	content := r.gate.copyMessage(m, p.To, original)
+	content := r.copyMessage(m, p.To, original)
 	if len(r.staged.Published) > 0 {
 		content.Body = r.staged.Published[0].Content.Body // reuse the copy made for an earlier destination
 	} else {
@@ -324,9 +332,9 @@ func (r *Router) addPublication(p dispatch.Publication, m *record.Message, origi
 
 // copyMessage returns a copy of m with the destination's headers and expiry. It does not copy the
 // body.
-func (g *Gate) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
+func (r *Router) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
 	copied := *m
-	copied.Deadline = g.expiryFor(g.hub.PolicyFor(to), m)
+	copied.Deadline = r.expiryFor(r.hub.PolicyFor(to), m)
 	topic := ""
 	if to.Kind == destination.Topic {
 		topic = to.String()

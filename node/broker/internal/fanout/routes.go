@@ -7,6 +7,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/dispatch"
+	"baton/node/broker/internal/durable"
 	"baton/node/broker/internal/proposal"
 	"baton/node/broker/internal/queue"
 	"baton/node/broker/internal/topicindex"
@@ -104,6 +105,7 @@ func (g *Gate) countUnrouted(from destination.Destination, o proposal.Outcome) {
 type routeEnvironment struct {
 	topicindex.Selection
 	hub    *dispatch.Hub
+	view   *durable.View      // nil except for a Commit
 	queues []route.GroupQueue // result of GroupQueues; reused
 }
 
@@ -113,7 +115,7 @@ func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Dest
 }
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []route.GroupQueue {
-	e.queues = e.hub.Durables.GroupQueues(e.queues, t, topic, &e.Selection)
+	e.queues = e.hub.Durables.GroupQueues(e.view, e.queues, t, topic, &e.Selection)
 	return e.queues
 }
 

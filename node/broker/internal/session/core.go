@@ -31,7 +31,7 @@ type Core struct {
 	lastTransaction atomic.Uint64
 	inTransaction   *budget.Budget // bytes held by open transactions
 	spool           *spool.Spool   // messages of transactions that inTransaction has no room for
-	readFromSpool   *budget.Budget // bytes that are read from the spool and not committed yet
+	readFromSpool   *budget.Budget // bytes that commits read from the spool or add by routing, until they are stored
 	branches        sync.Map       // maps each open xa.Branch to the *openTransactions that holds it
 	// blockedPrepares maps an xa.Branch to its blockedPrepare. Whoever removes an entry decides
 	// whether the prepare is canceled.

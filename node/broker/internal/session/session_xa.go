@@ -53,7 +53,7 @@ func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	hasOutput := t.HasRecords() || t.spooled.size() > 0 || len(t.Published) > 0
+	hasOutput := t.HasRecords() || t.spooled.size() > 0 || len(t.Published) > 0 || !t.unrouted.isEmpty()
 	settled := dispatch.CountAckedMessages(t.heldAcks) + dispatch.CountAckedMessages(t.nacks)
 	if !hasOutput && settled == 0 {
 		t.End(proposal.Canceled)
@@ -175,8 +175,9 @@ func (c *Core) decide(ctx context.Context, by *dispatch.Peer, branch xa.Branch, 
 	}
 	t := prepared.(*transaction)
 	var bodies [][]byte
+	var routed []dispatch.Publication
 	if commit {
-		bodies, err = t.readForDecision(ctx, &p.Proposal)
+		bodies, routed, err = t.readForDecision(ctx, &p.Proposal)
 		if err != nil {
 			p.End(proposal.Canceled)
 			return nil, err
@@ -187,6 +188,9 @@ func (c *Core) decide(ctx context.Context, by *dispatch.Peer, branch xa.Branch, 
 		if o.Stored() {
 			t.restoreBodies(bodies)
 			p.Published = t.Published
+		}
+		if o.End == proposal.Committed {
+			p.Published = append(p.Published, routed...)
 		}
 	}))
 	return p, nil

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/capacity"
 	"baton/node/broker/internal/dispatch"
@@ -40,8 +41,7 @@ const settlementBytes = 64
 // queue tracks such a message, but it no longer counts toward the consumer's prefetch.
 const settledBytes = 256
 
-// resourceBytes is the memory charged to a transaction for each resource of a send. A send to a
-// topic without subscribers holds nothing else.
+// resourceBytes is the memory charged to a transaction for each resource of a send.
 const resourceBytes = 16
 
 // CopyBytes is the least memory charged to a transaction for each copy of a message. It covers the
@@ -83,6 +83,11 @@ type transaction struct {
 	overhead      int              // bytes charged for the transaction itself
 	sessionMemory *atomic.Int64    // see openTransactions.memory
 	spooled       spooledContent
+	unrouted      unroutedSends
+	excess        int64 // bytes of the unrouted sends beyond Config.TransactionBytes that had a receiver
+	readMemory    int64 // bytes that route has acquired from Core.readFromSpool, until a proposal takes them over
+	// reservations holds the space in backlogs for the unrouted sends of a prepared transaction.
+	reservations []dispatch.Publication
 	// waitingBytes is the part of memory and overhead that Core.waiting covers instead of Core.inTransaction,
 	// after the commit has waited.
 	waitingBytes int
@@ -102,6 +107,7 @@ func newTransaction(core *Core, sessionMemory *atomic.Int64) *transaction {
 		number:        core.lastTransaction.Add(1),
 		sessionMemory: sessionMemory,
 		spooled:       newSpooledContent(core.spool),
+		unrouted:      unroutedSends{spooled: core.spool.NewStream()},
 	}
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 	return t
@@ -113,6 +119,12 @@ func newTransaction(core *Core, sessionMemory *atomic.Int64) *transaction {
 func (t *transaction) releaseHeld(o proposal.Outcome) {
 	defer t.releaseMemory()
 	t.spooled.free()
+	t.unrouted.free()
+	t.core.readFromSpool.Release(t.readMemory)
+	t.readMemory = 0
+	for i := range t.reservations {
+		t.reservations[i].ReleaseReservations()
+	}
 	if !o.Stored() {
 		t.returnMessages(o)
 		return
@@ -143,7 +155,8 @@ func (t *transaction) releaseWaitingMemory() {
 // residentBytes returns the memory of the contents that are not spooled, without that for applying them.
 func (t *transaction) residentBytes() int {
 	settled := dispatch.CountAckedMessages(t.heldAcks) + dispatch.CountAckedMessages(t.nacks)
-	return t.Size() + t.Resources()*resourceBytes + settled*settledBytes + len(t.need.Targets)*CopyBytes
+	copies := len(t.need.Targets) + len(t.reservations)
+	return t.Size() + len(t.unrouted.resident) + t.Resources()*resourceBytes + settled*settledBytes + copies*CopyBytes
 }
 
 // requeueNacks returns the messages that the transaction has nacked to their queues.
@@ -261,23 +274,25 @@ func (s *Session) endTransaction(t *transaction, op Op) error {
 	case t.sends > 0:
 		mustWait = s.waiting.blocks(s.source)
 	}
-	if !mustWait {
-		// This attempt ignores the space that the acknowledgements free, which takes time to compute.
-		need := t.need.Batch
-		if op.Kind == OpPrepare {
-			need.Kind = capacity.Prepare
+	var need *fanout.DemandSum
+	admit := func(published []dispatch.Publication, sum *fanout.DemandSum) (*capacity.Claim, error) {
+		need = sum
+		if mustWait {
+			return nil, brokererr.ErrFull
 		}
-		for i := range need.Targets {
-			need.Targets[i].Limit = s.core.hub.MaximumOf(need.Targets[i].Queue) // the limits may have changed
-		}
-		claim, err := s.core.gate.Admit(nil, t.Published, need)
-		if err == nil {
-			return s.proposeAdmitted(t, op, claim)
-		}
+		return s.core.admitAtOnce(op.Kind, published, sum.Batch)
+	}
+	claim, full, err := t.routeAndAdmit(s.ctx, op.Kind, admit)
+	if err != nil {
+		return t.cancelUnproposed(err)
+	}
+	if full == nil {
+		return s.proposeAdmitted(t, op, claim)
 	}
 
-	need := t.need
-	x := &waitingOp{op: op, batch: t.Batch, tx: t, need: &need, sends: t.sends, spooled: t.spooled.size()}
+	waitingNeed := *need // the transaction clears its own demand when it ends
+	x := &waitingOp{op: op, batch: t.Batch, tx: t, need: &waitingNeed, sends: t.sends}
+	x.spooled = t.spooled.size() + t.unrouted.spooled.Len()
 	for _, p := range t.participants {
 		x.paused = append(x.paused, p.sub)
 	}
@@ -286,6 +301,18 @@ func (s *Session) endTransaction(t *transaction, op Op) error {
 	}
 	s.waiting.add(x)
 	return nil
+}
+
+// admitAtOnce is the first attempt to admit a transaction. It ignores the space that the acknowledgements free, which
+// takes time to compute. Error: ErrFull.
+func (c *Core) admitAtOnce(kind Kind, published []dispatch.Publication, need capacity.Batch) (*capacity.Claim, error) {
+	if kind == OpPrepare {
+		need.Kind = capacity.Prepare
+	}
+	for i := range need.Targets {
+		need.Targets[i].Limit = c.hub.MaximumOf(need.Targets[i].Queue) // the limits may have changed
+	}
+	return c.gate.Admit(nil, published, need)
 }
 
 // proposeAdmitted proposes the commit or prepare of a transaction that has passed flow control. The claim may
@@ -367,8 +394,7 @@ func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 }
 
 // takeForCommit is like takeTransaction, but also flushes the session's earlier operations. It fails for a
-// transaction that was rolled back, or whose copies for subscribers make it too large. After an error, the
-// transaction has ended. Errors: ErrTransaction, ErrClosed.
+// transaction that was rolled back. After an error, the transaction has ended. Errors: ErrTransaction, ErrClosed.
 func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 	t, err := o.takeTransaction(name)
 	if err != nil {
@@ -382,10 +408,6 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 		t.End(proposal.Abandoned)
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", brokererr.ErrTransaction, name, errLateAck)
 	}
-	if err := t.checkSubscriberCopies(); err != nil {
-		t.End(proposal.Canceled)
-		return nil, fmt.Errorf("%w: %q was rolled back: %w", brokererr.ErrTransaction, name, err)
-	}
 	if err := o.session.Flush(); err != nil {
 		t.End(proposal.Abandoned)
 		return nil, err
@@ -394,18 +416,18 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 }
 
 // checkSubscriberCopies returns an error if the copies for non-durable subscribers make the transaction
-// too large. They are counted at the commit, because subscribers may arrive until then. The size of a
-// message covers its first copy.
-func (t *transaction) checkSubscriberCopies() error {
-	size := int64(t.size)
+// too large. routedBytes is the size of the sends that the commit has routed. The size of a message covers
+// its first copy.
+func (t *transaction) checkSubscriberCopies(published []dispatch.Publication, routedBytes int64) error {
+	size := int64(t.size) + routedBytes
 	maxSize := t.core.cfg.TransactionBytes
-	possibleCopies := int64(len(t.Published)) * t.core.hub.Subscriptions.Load()
+	possibleCopies := int64(len(published)) * t.core.hub.Subscriptions.Load()
 	worstCaseSize := size + possibleCopies*CopyBytes
 	if worstCaseSize <= maxSize { // the exact count is not needed
 		return nil
 	}
-	for i := range t.Published {
-		copies := t.core.hub.CountReceivingSubscribers(&t.Published[i])
+	for i := range published {
+		copies := t.core.hub.CountReceivingSubscribers(&published[i])
 		furtherCopies := max(copies-1, 0)
 		size += furtherCopies * CopyBytes
 		if size > maxSize {
@@ -464,31 +486,47 @@ func AlreadyReported(err error) bool {
 	return errors.As(err, &r) && r.reported
 }
 
-// sendInTransaction adds the routed message to a transaction and charges its encoded size, but at least
-// CopyBytes for each copy. A failure rolls the transaction back. Error: ErrTransaction.
-func (s *Session) sendInTransaction(name string, m record.Message) error {
+// sendInTransaction adds the current message to a transaction. to is nil for a scheduled message, which is routed when it
+// is due. A failure rolls the transaction back. Errors: ErrTransaction, ErrClosed.
+func (s *Session) sendInTransaction(name string, to []destination.Destination, m *record.Message, receipt string) error {
 	r := s.router
-	return s.open.withTransaction(name, func(t *transaction) error {
-		sizeBefore := t.Size()
-		resources := r.Resources()
-		err := r.AddUnadmitted(t.Batch, m, &t.need)
-		if sizeBefore > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
-			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)",
-				s.core.cfg.TransactionBytes)
+	err := s.open.withTransaction(name, func(t *transaction) (err error) {
+		followsUnrouted := to != nil && r.Copies() > 0 && !t.unrouted.isEmpty()
+		unroutedBytes := 0
+		if followsUnrouted || r.MayReachTopic(to) {
+			r.DropTargets()
+			unroutedBytes, err = s.addUnrouted(t, to, m)
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
-
-		added := t.Size() - sizeBefore + resources*resourceBytes
-		minimum := r.Copies() * CopyBytes
-		err = s.reserveForSend(t, max(added, minimum))
+		n, err := s.core.addToTransaction(r, t.Batch, *m, &t.need)
 		if err != nil {
 			return err
 		}
 		t.sends++
-		return nil
+		return s.reserveForSend(t, n, n+unroutedBytes)
 	})
+	if err != nil {
+		return err
+	}
+	r.Reset()
+	s.endWideSend()
+	return s.addOp(Op{Kind: OpSend, Receipt: receipt, Local: true})
+}
+
+// addToTransaction adds the message that r has routed to a batch of a transaction, and its demand to need. It returns
+// the encoded size of the message, but at least CopyBytes for each copy. Errors: ErrMessageSize, and that of the size limit.
+func (c *Core) addToTransaction(r *fanout.Router, p *fanout.Batch, m record.Message, need *fanout.DemandSum) (int, error) {
+	sizeBefore := p.Size()
+	hadMessages := p.RecordBytes() > 0
+	resources := r.Resources()
+	err := r.AddUnadmitted(p, m, need)
+	if hadMessages && errors.Is(err, record.ErrTooLarge) { // the log batch is full
+		return 0, limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", c.cfg.TransactionBytes)
+	}
+	added := p.Size() - sizeBefore + resources*resourceBytes
+	return max(added, r.Copies()*CopyBytes), err
 }
 
 // hasSettlements reports whether the transaction has an ack or a nack.

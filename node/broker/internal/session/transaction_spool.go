@@ -43,12 +43,12 @@ func (c *spooledContent) free() {
 // errNoSendPermission keeps a user who can send only to temporary destinations from using the disk.
 var errNoSendPermission = errors.New("the user has no send permission")
 
-// reserveForSend charges a send of n bytes to the transaction that contains it. Messages stay in the first half of the
-// memory. The second half is for what cannot be spooled.
-func (s *Session) reserveForSend(t *transaction, n int) error {
+// reserveForSend adds the size and the memory of a send to the transaction that contains it. Messages stay in the first
+// half of the memory. The second half is for what cannot be spooled.
+func (s *Session) reserveForSend(t *transaction, addedSize, addedMemory int) error {
 	share := s.core.inTransaction
-	size := t.size + n
-	memory := t.memory + n
+	size := t.size + addedSize
+	memory := t.memory + addedMemory
 	err := t.resize(size, memory, 0)
 	isShort := isTemporary(err) || (err == nil && share.Used() > share.Limit()/2)
 	if !isShort {
@@ -69,9 +69,12 @@ func (s *Session) reserveForSend(t *transaction, n int) error {
 	return nil
 }
 
-// moveToSpool moves the records and the bodies of the publications to the spool. After an error, the remainder is
-// still in memory.
+// moveToSpool moves the unrouted sends, the records and the bodies of the publications to the spool. After an error,
+// the remainder is still in memory.
 func (t *transaction) moveToSpool() error {
+	if err := t.unrouted.moveToSpool(); err != nil {
+		return err
+	}
 	c := &t.spooled
 	if t.HasRecords() {
 		_, err := t.EnsureBatch(0).WriteTo(&c.records)
@@ -93,22 +96,27 @@ func (t *transaction) moveToSpool() error {
 }
 
 // acquireReadMemory waits until n bytes may be read from the spool, and keeps that memory until p ends. The wait
-// depends only on the log, because each holder is being proposed. Error: ErrClosed.
-func (c *Core) acquireReadMemory(ctx context.Context, p *proposal.Proposal, n int64) error {
-	if n == 0 {
+// depends only on the log, because each holder is being proposed. If route has acquired memory, p gets that instead.
+// Error: ErrClosed.
+func (t *transaction) acquireReadMemory(ctx context.Context, p *proposal.Proposal, n int64) error {
+	budget := t.core.readFromSpool
+	switch {
+	case t.readMemory > 0:
+		n = t.readMemory
+		t.readMemory = 0
+	case n == 0:
 		return nil
-	}
-	if !c.readFromSpool.Acquire(n, ctx.Done()) {
+	case !budget.Acquire(n, ctx.Done()):
 		return brokererr.ErrClosed
 	}
-	p.Attach(proposal.ResourceFunc(func(proposal.Outcome) { c.readFromSpool.Release(n) }))
+	p.Attach(proposal.ResourceFunc(func(proposal.Outcome) { budget.Release(n) }))
 	return nil
 }
 
 // loadForCommit moves all contents of the transaction back from the spool. After an error, the caller must roll
 // the transaction back.
 func (t *transaction) loadForCommit(ctx context.Context) error {
-	err := t.core.acquireReadMemory(ctx, &t.Proposal, t.spooled.size())
+	err := t.acquireReadMemory(ctx, &t.Proposal, t.spooled.size())
 	if err != nil {
 		return err
 	}
@@ -129,20 +137,26 @@ func (t *transaction) loadForCommit(ctx context.Context) error {
 // loadForPrepare is like loadForCommit, but leaves the bodies of the publications in the spool until the decision.
 // p is the proposal of the prepare.
 func (t *transaction) loadForPrepare(ctx context.Context, p *proposal.Proposal) error {
-	err := t.core.acquireReadMemory(ctx, p, t.spooled.records.Len())
+	err := t.acquireReadMemory(ctx, p, t.spooled.records.Len())
 	if err != nil {
 		return err
 	}
 	return t.loadRecords()
 }
 
-// readForDecision returns the spooled bodies of a prepared transaction, which p commits. The transaction is unchanged.
-func (t *transaction) readForDecision(ctx context.Context, p *proposal.Proposal) ([][]byte, error) {
-	err := t.core.acquireReadMemory(ctx, p, t.spooled.bodies.Len())
+// readForDecision returns the spooled bodies of a prepared transaction, which p commits, and the publications of its
+// unrouted sends. The transaction keeps its contents.
+func (t *transaction) readForDecision(ctx context.Context, p *proposal.Proposal) ([][]byte, []dispatch.Publication, error) {
+	published, err := t.publicationsAtDecision(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return t.readBodies()
+	err = t.acquireReadMemory(ctx, p, t.spooled.bodies.Len())
+	if err != nil {
+		return nil, nil, err
+	}
+	bodies, err := t.readBodies()
+	return bodies, published, err
 }
 
 // loadRecords moves the spooled records to the start of the transaction's batch.

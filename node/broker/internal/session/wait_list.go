@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/capacity"
 	"baton/node/broker/internal/dispatch"
@@ -71,6 +72,7 @@ type waitingOp struct {
 	moved    int              // bytes of the transaction that count against Core.waiting instead of the transactions
 	waiter   *dispatch.Waiter // nil until no earlier operation holds this one up
 	retryAt  time.Time        // time of the next attempt, unless mayPass is set earlier
+	full     error            // why the last attempt has failed
 	mayPass  atomic.Bool      // something has changed since the last attempt
 	canceled atomic.Bool
 }
@@ -160,7 +162,8 @@ func (x *waitingOp) memorySize() int64 {
 	size := x.batch.Size() + x.op.extraBytes()
 	switch {
 	case x.tx != nil:
-		size = max(size, x.tx.memory) + x.tx.overhead
+		routedTargets := len(x.need.Targets) - len(x.tx.need.Targets)
+		size = max(size, x.tx.memory) + x.tx.overhead + routedTargets*CopyBytes
 	case x.need != nil:
 		furtherCopies := max(len(x.need.Targets)-1, 0)
 		size += waitingSendBytes + furtherCopies*CopyBytes
@@ -454,6 +457,17 @@ func (l *waitList) countDropped(x *waitingOp, why error) {
 	for i := range x.batch.Published {
 		core.hub.CountUnpublished(x.batch.Published[i].To, why)
 	}
+	if x.tx == nil {
+		return
+	}
+	_ = x.tx.unrouted.each(func(send *fanout.Unrouted) error { // a damaged spool only lowers the count
+		for _, d := range send.To {
+			if d.Kind == destination.Topic && core.hub.HasSubscriber(d.Name) {
+				core.hub.CountUnpublished(d, why)
+			}
+		}
+		return nil
+	})
 }
 
 // Retryable reports whether an error from Subscribe or Durables.Delete is temporary, so that the
