@@ -263,7 +263,7 @@ func (ch *checker) placesOf(m *Message) []place {
 
 // subscriptionPlace returns the place of a subscription to a topic of the message. It reports false if the
 // subscription certainly did not exist when the message was stored. A copy is required only in a durable
-// subscription that certainly existed at the first SEND, also in a transaction, and was never removed.
+// subscription that certainly existed and was never removed.
 func subscriptionPlace(m *Message, s *Subscription) (place, bool) {
 	earliest, latest := m.storeInterval()
 	removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < earliest
@@ -271,7 +271,7 @@ func subscriptionPlace(m *Message, s *Subscription) (place, bool) {
 	if s.Made.Outcome == Refused || madeAfter || removedBefore {
 		return place{}, false
 	}
-	madeBefore := s.Made.Outcome == Done && s.Made.Ended < m.Sends[0].Began
+	madeBefore := s.Made.Outcome == Done && s.Made.Ended < earliest
 	neverRemoved := s.Removed.Began == 0
 	keepsMessages := s.Durable && neverRemoved // removing a subscription discards its messages
 	return place{name: s.Name, required: madeBefore && keepsMessages}, true

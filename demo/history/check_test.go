@@ -404,15 +404,16 @@ func TestCheckSubscriptions(t *testing.T) {
 	}
 }
 
-// A transacted message must reach the durable subscriptions that existed at its SEND.
+// A transacted message must reach the durable subscriptions that existed at its COMMIT.
 func TestCheckSubscriptionsOfTransactedSend(t *testing.T) {
 	const sentAt, committedAt = 10, 20
 	for name, c := range map[string]struct {
 		madeAt int
 		want   []string
 	}{
-		"subscription created before the send must receive the message": {sentAt - 5, []string{history.Lost}},
-		"subscription created after the send may miss the message":      {sentAt + 5, nil},
+		"subscription created before the send must receive the message":   {sentAt - 5, []string{history.Lost}},
+		"subscription created before the commit must receive the message": {sentAt + 5, []string{history.Lost}},
+		"subscription created after the commit misses the message":        {committedAt + 5, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := sent(sentAt, history.Done)
