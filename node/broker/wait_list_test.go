@@ -442,7 +442,7 @@ func TestFullWaitingMemoryPausesReaders(t *testing.T) {
 		for range cap(read) {
 			p := attach(t, b)
 			go func() {
-				require.NoError(t, p.sess.AwaitSpace(queueNamed("q"), size, ""))
+				require.NoError(t, p.sess.AwaitSpace(queueNamed("q"), size, "", true))
 				read <- struct{}{}
 				p.send(t, "q", strings.Repeat("x", size))
 				require.NoError(t, p.awaitRoom())
@@ -451,7 +451,7 @@ func TestFullWaitingMemoryPausesReaders(t *testing.T) {
 		}
 		require.Len(t, read, 1+2, "one send is stored, and two fit into the memory")
 		require.Equal(t, 9, b.Stats().WaitingSends)
-		require.NoError(t, attach(t, b).sess.AwaitSpace(queueNamed("other"), size, ""))
+		require.NoError(t, attach(t, b).sess.AwaitSpace(queueNamed("other"), size, "", true))
 
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1)
@@ -528,7 +528,7 @@ func TestWaitingCommitsLeaveMemoryToTheNextStage(t *testing.T) {
 				d := w.next(t, 1)[0]
 				require.NoError(t, w.sess.Begin("t", ""))
 				require.NoError(t, w.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "t", ""))
-				require.NoError(t, w.sess.AwaitSpace(queueNamed(to), size, "t"))
+				require.NoError(t, w.sess.AwaitSpace(queueNamed(to), size, "t", true))
 				require.NoError(t, w.sess.Send(queueNamed(to), record.Message{Priority: 4, Body: make([]byte, size)}, "t", ""))
 				require.NoError(t, w.awaitRoom())
 				require.NoError(t, w.sess.Commit("t", ""))

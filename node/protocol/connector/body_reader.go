@@ -79,7 +79,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 	}
 	defer in.exitOnPanic()
 	if send != nil {
-		if err := in.Session.AwaitSpace(send.To, send.Size, send.Transaction); err != nil {
+		if err := in.Session.AwaitSpace(send.To, send.Size, send.Transaction, send.HasReceipt); err != nil {
 			return err
 		}
 	}

@@ -97,6 +97,7 @@ type PendingSend struct {
 	To          []destination.Destination
 	Size        int    // largest possible size in bytes, which the decoder has checked against the size limit
 	Transaction string // empty outside a transaction
+	HasReceipt  bool   // the send requests a STOMP receipt
 }
 
 // A PeekFunc describes the frame for which a decoder is about to reserve its first n bytes. It returns nil unless the

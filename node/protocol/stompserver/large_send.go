@@ -12,5 +12,10 @@ func (c *conn) peekSend(int) *connector.PendingSend {
 	if err != nil {
 		return nil // the send is refused after it is read
 	}
-	return &connector.PendingSend{To: to, Size: bodyMax, Transaction: c.dec.Header("transaction")}
+	return &connector.PendingSend{
+		To:          to,
+		Size:        bodyMax,
+		Transaction: c.dec.Header("transaction"),
+		HasReceipt:  c.dec.Header("receipt") != "",
+	}
 }

@@ -62,11 +62,32 @@ func (h *Hub) LimitsOf(queue string) policy.Limits {
 	return d.Policy().Limits
 }
 
-// WaitFor returns the longest limits.wait of the destinations.
-func (h *Hub) WaitFor(to []destination.Destination) (wait time.Duration) {
+// A StoreWait is how long a send waits for a full store or disk. Each field may be policy.Unlimited.
+type StoreWait struct {
+	Answered   time.Duration // for a send whose client requests the outcome
+	Unanswered time.Duration // for any other send
+}
+
+func storeWaitOf(limits policy.Limits) StoreWait {
+	if limits.Wait == policy.AutoWait {
+		return StoreWait{Answered: limits.Timeout(), Unanswered: policy.Unlimited}
+	}
+	return StoreWait{Answered: limits.Wait, Unanswered: limits.Wait}
+}
+
+// Max returns the wait of a send to the destinations of both w and other.
+func (w StoreWait) Max(other StoreWait) StoreWait {
+	return StoreWait{Answered: max(w.Answered, other.Answered), Unanswered: max(w.Unanswered, other.Unanswered)}
+}
+
+// WaitForQueue returns the wait of a send to a persistent queue.
+func (h *Hub) WaitForQueue(queue string) StoreWait { return storeWaitOf(h.LimitsOf(queue)) }
+
+// WaitFor returns the longest wait of the destinations.
+func (h *Hub) WaitFor(to []destination.Destination) (wait StoreWait) {
 	policies := h.limits.Load().policies
 	for _, d := range to {
-		wait = max(wait, policies.Lookup(d.Kind, d.Name).Limits.Timeout())
+		wait = wait.Max(storeWaitOf(policies.Lookup(d.Kind, d.Name).Limits))
 	}
 	return wait
 }

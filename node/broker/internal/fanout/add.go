@@ -2,7 +2,6 @@ package fanout
 
 import (
 	"slices"
-	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/capacity"
@@ -118,15 +117,17 @@ func (r *Router) AddUnadmitted(p *Batch, m record.Message, sum *DemandSum) error
 		need.Targets[0].Added.Bytes = need.Bytes
 	}
 	sum.Add(need)
-	sum.ScheduleWait = max(sum.ScheduleWait, r.scheduleWait)
+	sum.ScheduleWait = sum.ScheduleWait.Max(r.scheduleWait)
+	sum.OutwaitsStore = sum.OutwaitsStore || r.OutwaitsStore()
 	return nil
 }
 
 // A DemandSum is the demand of several messages, with one target for each queue. The zero value is empty.
 type DemandSum struct {
 	capacity.Batch
-	positions    map[string]int // indexes in Targets, by queue; nil while there are few targets
-	ScheduleWait time.Duration  // the longest limits.wait of the destinations of scheduled messages
+	positions     map[string]int     // indexes in Targets, by queue; nil while there are few targets
+	ScheduleWait  dispatch.StoreWait // the longest wait of the destinations of scheduled messages
+	OutwaitsStore bool               // Router.OutwaitsStore was true for one of the messages
 }
 
 // Add adds the demand of further messages. It does not retain need.
@@ -148,7 +149,8 @@ func (s *DemandSum) Add(need capacity.Batch) {
 // Merge adds another sum, which it does not retain.
 func (s *DemandSum) Merge(other *DemandSum) {
 	s.Add(other.Batch)
-	s.ScheduleWait = max(s.ScheduleWait, other.ScheduleWait)
+	s.ScheduleWait = s.ScheduleWait.Max(other.ScheduleWait)
+	s.OutwaitsStore = s.OutwaitsStore || other.OutwaitsStore
 }
 
 // FindTarget returns the target for a queue, or nil.

@@ -48,13 +48,13 @@ type Router struct {
 
 	// The following fields describe the message that is being routed.
 	targets      []target
-	copyBytes    int               // approximate size of the targets' references, if they share no header
-	markBytes    int               // total size of the values from queue.GroupMark
-	counted      int               // number of targets that copyBytes includes
-	now          time.Time         // time of the send; zero until an expiry policy needs it
-	staged       *Batch            // owns the publications and reservations until addTo or Reset
-	needs        []capacity.Target // buffer of demand
-	scheduleWait time.Duration     // limits.wait of the destinations, if the message goes to the schedule
+	copyBytes    int                // approximate size of the targets' references, if they share no header
+	markBytes    int                // total size of the values from queue.GroupMark
+	counted      int                // number of targets that copyBytes includes
+	now          time.Time          // time of the send; zero until an expiry policy needs it
+	staged       *Batch             // owns the publications and reservations until addTo or Reset
+	needs        []capacity.Target  // buffer of demand
+	scheduleWait dispatch.StoreWait // that of the destinations, if the message goes to the schedule
 	fields       []record.HeaderField
 	message      record.Enqueue
 	encode       func([]byte) []byte // encodes r.message; allocated once per router
@@ -79,7 +79,7 @@ func (r *Router) Reset() {
 	r.message = record.Enqueue{}
 	r.targets = truncate(r.targets)
 	r.needs = truncate(r.needs)
-	r.scheduleWait = 0
+	r.scheduleWait = dispatch.StoreWait{}
 	r.copyBytes = 0
 	r.markBytes = 0
 	r.counted = 0
@@ -356,6 +356,12 @@ func (r *Router) HasReceiver() bool {
 		}
 	}
 	return false
+}
+
+// OutwaitsStore reports whether a send of the routed message without an answer waits for the store without a time limit.
+func (r *Router) OutwaitsStore() bool {
+	isUnlimited := func(t target) bool { return r.hub.WaitForQueue(t.queue).Unanswered == policy.Unlimited }
+	return r.scheduleWait.Unanswered == policy.Unlimited || slices.ContainsFunc(r.targets, isUnlimited)
 }
 
 // Copies returns the number of persistent queues that receive the routed message.

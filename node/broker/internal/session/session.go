@@ -43,6 +43,8 @@ type Op struct {
 	Local bool
 
 	synchronous bool // see opSource
+	// outwaitsStore is true if the operation requests no answer, and waits for the store without a time limit.
+	outwaitsStore bool
 }
 
 // isAwaited reports whether a client may wait for the outcome of the operation. Only an acknowledgement without a
@@ -278,7 +280,11 @@ func (s *Session) submitProposal(p *fanout.Batch, ops []Op) error {
 		s.core.sendWaits.Begin(&answer.wait, s.core.cfg.Now())
 	}
 	p.Attach(answer)
-	p.Submit(s.core.cfg.Proposer)
+	if slices.ContainsFunc(ops, func(op Op) bool { return op.outwaitsStore }) {
+		p.Submit(retryingProposer{answer})
+	} else {
+		p.Submit(s.core.cfg.Proposer)
+	}
 	return nil
 }
 

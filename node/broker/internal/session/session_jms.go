@@ -57,7 +57,7 @@ func (j JMS) SetProcess(id uint64) { j.session.peer.Process.Store(id) }
 // that is unknown. synchronous is true if the client waits for the outcome of a send, a commit or a prepare. The
 // operations of other JMS sessions may overtake such an operation while it waits for space.
 func (j JMS) SetSource(session int64, synchronous bool) {
-	j.session.source = opSource{jmsSession: session, synchronous: synchronous}
+	j.session.source = opSource{isJMS: true, jmsSession: session, synchronous: synchronous}
 }
 
 // IsOpen reports whether the named transaction is open and available to the session.

@@ -286,6 +286,7 @@ func (s *Session) endTransaction(t *transaction, op Op) error {
 	if err != nil {
 		return t.cancelUnproposed(err)
 	}
+	op.outwaitsStore = !s.source.requestsAnswer(op.Receipt != "") && need.OutwaitsStore
 	if full == nil {
 		return s.proposeAdmitted(t, op, claim)
 	}

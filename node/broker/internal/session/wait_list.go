@@ -38,19 +38,29 @@ type waitList struct {
 	timer      *time.Timer
 	advancedAt time.Time // when a send that held up all later operations was last admitted
 
-	mu          sync.Mutex
-	ops         []*waitingOp
-	sends       int        // number of the sends and commits
-	queuedBytes int64      // size of all operations that arrived behind another
-	uncharged   *waitingOp // the operation that Core.waiting has no room for, or nil
-	transport   Transport  // nil after the session is closed
-	closed      bool       // the session ends when the list is empty
+	mu           sync.Mutex
+	ops          []*waitingOp
+	sends        int         // number of the sends and commits
+	queuedBytes  int64       // size of all operations that arrived behind another
+	uncharged    *waitingOp  // the operation that Core.waiting has no room for, or nil
+	transport    Transport   // nil after the session is closed
+	hasPlace     bool        // the transport counts the connection as waiting
+	placeTimer   *time.Timer // runs evictWithoutPlace; may be nil
+	awaitsUpload bool        // the reader pauses in Session.AwaitSpace
+	closed       bool        // the session ends when the list is empty
 }
 
 // An opSource identifies the thread of a JMS client that has sent an operation. STOMP uses the zero value.
 type opSource struct {
+	isJMS       bool
 	jmsSession  int64 // 0 if unknown
 	synchronous bool  // the client waits for the outcome of this send or commit
+}
+
+// requestsAnswer reports whether the client has asked for the outcome of a send or a commit. The receipt of an
+// asynchronous JMS send only frees space in the producer window.
+func (o opSource) requestsAnswer(hasReceipt bool) bool {
+	return o.synchronous || (hasReceipt && !o.isJMS)
 }
 
 // A waitingOp is a send, a commit, an XA prepare or an acknowledgement in a waitList.
@@ -65,16 +75,17 @@ type waitingOp struct {
 	consumes bool
 	paused   []dispatch.Control // subscriptions that receive nothing until the operation leaves the list
 
-	since    time.Time        // start of the wait for limits.wait
-	memory   int64            // bytes that the operation counts against Core.waiting
-	spooled  int64            // bytes of the transaction that are in the spool
-	queued   bool             // the operation arrived behind another
-	moved    int              // bytes of the transaction that count against Core.waiting instead of the transactions
-	waiter   *dispatch.Waiter // nil until no earlier operation holds this one up
-	retryAt  time.Time        // time of the next attempt, unless mayPass is set earlier
-	full     error            // why the last attempt has failed
-	mayPass  atomic.Bool      // something has changed since the last attempt
-	canceled atomic.Bool
+	since       time.Time        // start of the wait for limits.wait
+	isUnlimited bool             // the last attempt has found no time limit
+	memory      int64            // bytes that the operation counts against Core.waiting
+	spooled     int64            // bytes of the transaction that are in the spool
+	queued      bool             // the operation arrived behind another
+	moved       int              // bytes of the transaction that count against Core.waiting instead of the transactions
+	waiter      *dispatch.Waiter // nil until no earlier operation holds this one up
+	retryAt     time.Time        // time of the next attempt, unless mayPass is set earlier
+	full        error            // why the last attempt has failed
+	mayPass     atomic.Bool      // something has changed since the last attempt
+	canceled    atomic.Bool
 }
 
 // Memory of a waiting operation in addition to its records, in bytes.
@@ -103,6 +114,14 @@ func (l *waitList) init(s *Session) {
 func (x *waitingOp) holdsUp(later opSource) bool {
 	sameSession := x.source.jmsSession != 0 && x.source.jmsSession == later.jmsSession
 	return !x.source.synchronous || sameSession
+}
+
+func (x *waitingOp) requestsAnswer() bool { return x.source.requestsAnswer(x.op.Receipt != "") }
+
+// mustNotBeRefused reports whether the client may never learn of a refusal, and no explicit limit can cause the wait.
+func (x *waitingOp) mustNotBeRefused() bool {
+	hasLimit := func(t capacity.Target) bool { return t.Limit != capacity.Usage{} }
+	return x.op.outwaitsStore && len(x.need.Targets) > 0 && !slices.ContainsFunc(x.need.Targets, hasLimit)
 }
 
 // ackSets returns the messages that the operation acknowledges.
@@ -179,7 +198,11 @@ func (l *waitList) tryAppend(x *waitingOp) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.ops) == 0 {
-		err := l.beginWaitLocked()
+		rule := placeRequired
+		if x.mustNotBeRefused() {
+			rule = placeOptional
+		}
+		err := l.beginWaitLocked(rule)
 		if err != nil {
 			return err
 		}
@@ -206,7 +229,25 @@ func (l *waitList) tryAppend(x *waitingOp) error {
 	if x.consumes { // the acknowledgement may let the first send pass
 		l.ops[0].mayPass.Store(true)
 	}
+	l.limitWaitLocked()
 	return nil
+}
+
+// hidesAcksLocked reports whether the wait keeps the acknowledgements of a consumer unread. They might free the store,
+// so that wait needs a time limit. The caller holds l.mu.
+func (l *waitList) hidesAcksLocked() bool {
+	return l.session.Consumes() && !l.dropsAcks.Load() && (l.stopsReaderLocked() || l.awaitsUpload)
+}
+
+// limitWaitLocked schedules another attempt of the operation that holds up the others, if the wait hides
+// acknowledgements. The caller holds l.mu, and must call wake.
+func (l *waitList) limitWaitLocked() {
+	if !l.hidesAcksLocked() {
+		return
+	}
+	if i := slices.IndexFunc(l.ops, func(x *waitingOp) bool { return !x.source.synchronous }); i >= 0 {
+		l.ops[i].mayPass.Store(true)
+	}
 }
 
 // tryAcquireMemory acquires n bytes of Core.waiting, and reports whether they fit. The last quarter is for
@@ -242,13 +283,13 @@ func (l *waitList) checkUncharged(x *waitingOp) error {
 	core := l.session.core
 	refused := false
 	switch {
-	case x.consumes:
+	case x.consumes, x.mustNotBeRefused():
 	case x.tx != nil: // the transactions of consumers need the second half of that memory to free space
 		others := core.inTransaction.Used() - int64(x.tx.memory+x.tx.overhead)
 		refused = others > core.cfg.TransactionMemory/2
-	case len(l.ops) == 0 && x.op.Receipt != "" && !l.session.Consumes():
+	case len(l.ops) == 0 && x.requestsAnswer() && !l.session.Consumes():
 		// The producer learns of the refusal and accepts failures, so it need not keep its connection busy.
-		refused = len(x.need.Targets) > 0 && core.longestWait(x.need) != policy.Unlimited
+		refused = len(x.need.Targets) > 0 && core.longestWait(x.need).Answered != policy.Unlimited
 	}
 	if !refused {
 		return nil
@@ -306,26 +347,6 @@ func (l *waitList) pauseConsumers(x *waitingOp) {
 	}
 }
 
-// beginWaitLocked reports to the transport that the connection waits. The caller holds l.mu. Error: ErrNoPlace.
-func (l *waitList) beginWaitLocked() error {
-	if l.session.peer.Waits.Load() == 0 && l.transport != nil {
-		err := l.transport.BeginWait()
-		if err != nil {
-			return err
-		}
-	}
-	l.session.peer.Waits.Add(1)
-	return nil
-}
-
-// endWaitLocked reverses beginWaitLocked. The caller holds l.mu.
-func (l *waitList) endWaitLocked() {
-	l.session.peer.Waits.Add(-1)
-	if l.session.peer.Waits.Load() == 0 && l.transport != nil {
-		l.transport.EndWait()
-	}
-}
-
 // takeMemory ends the accounting of an operation that is about to be proposed or refused. Its memory then belongs
 // to its transaction or its proposal.
 func (l *waitList) takeMemory(x *waitingOp) {
@@ -378,9 +399,7 @@ func (l *waitList) close() {
 	if l.closed {
 		return
 	}
-	if l.session.peer.Waits.Load() > 0 && l.transport != nil {
-		l.transport.EndWait()
-	}
+	l.leavePlaceLocked()
 	l.transport = nil
 	l.closed = true
 	if len(l.ops) == 0 {
