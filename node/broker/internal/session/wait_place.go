@@ -1,6 +1,11 @@
 package session
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"baton/node/broker/internal/proposal"
+)
 
 // This file counts a connection as waiting for space. Only a limited number of connections get a place to wait in; see
 // Transport.BeginWait.
@@ -59,8 +64,12 @@ func (l *waitList) evictWithoutPlace() {
 		l.hasPlace = err == nil
 	}
 	l.mu.Unlock()
-	if err != nil {
-		s.core.hub.LogLimit(s.peer.Address, err)
-		s.peer.Evict(err.Error() + "; sends without a confirmation may still be stored")
+	if err == nil {
+		return
 	}
+	err = fmt.Errorf("%w; sends without a confirmation may still be stored", err)
+	s.mu.Lock()
+	s.answer([]Op{{Kind: OpSend}}, proposal.Outcome{End: proposal.Refused, Why: err}) // the status reports the refusal
+	s.mu.Unlock()
+	s.peer.Evict(err.Error())
 }
