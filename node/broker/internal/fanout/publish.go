@@ -31,7 +31,7 @@ func (r *Router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 
 	if r.hub.HasSubscriber(d.Name) {
-		r.addPublication(dispatch.Publication{To: d, Slow: r.hub.PolicyFor(d).SlowSubscriber}, m, original)
+		r.addPublication(dispatch.Publication{To: d, Slow: r.policyOf(d).SlowSubscriber}, m, original)
 		countersMax = topicstats.SubscribedMax
 	}
 	r.staged.Attach(r.hub.TopicStats.CountersFor(d.Name, countersMax))
@@ -43,7 +43,7 @@ func (r *Router) addDurableTargets(d destination.Destination, m *record.Message,
 	if r.from != nil {
 		sender = &r.from.User
 	}
-	copyTarget := target{topic: d.String(), original: original, deadline: r.expiryFor(r.hub.PolicyFor(d), m)}
+	copyTarget := target{topic: r.settingsOf(d).text, original: original, deadline: r.expiryFor(r.policyOf(d), m)}
 	stored := m
 	copyDiffers := copyTarget.deadline != m.Deadline || original != ""
 	if copyDiffers { // selectors must see the copy that is delivered

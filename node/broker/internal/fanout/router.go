@@ -45,6 +45,7 @@ type Router struct {
 	resolver  route.Resolver
 	env       routeEnvironment
 	selection topicindex.Selection // used by routeToTopic; a field avoids an allocation
+	topic     topicSettings        // see settingsOf
 
 	// The following fields describe the message that is being routed.
 	targets      []target
@@ -133,7 +134,7 @@ func (r *Router) ResolveTargets(to []destination.Destination, m *record.Message)
 		if err := r.checkWildcardSend(d); err != nil {
 			return err
 		}
-		routed = routed || r.hub.Config.Routes.Matches(d)
+		routed = routed || r.hasRoute(d)
 	}
 
 	if routed && !r.isMigrating() {
@@ -181,7 +182,7 @@ func (r *Router) addDestinations(to []destination.Destination, m *record.Message
 // addDestination adds the queue or the subscribers of one destination, without following routes. original is
 // the value of the original destination header, or "". Errors: ErrMessageSize, and those of routeToTemporary.
 func (r *Router) addDestination(d destination.Destination, m *record.Message, original string) error {
-	destPolicy := r.hub.PolicyFor(d)
+	destPolicy := r.policyOf(d)
 	if err := checkBodyLimit(d, destPolicy, m); err != nil {
 		return err
 	}
@@ -334,10 +335,10 @@ func (r *Router) addPublication(p dispatch.Publication, m *record.Message, origi
 // body.
 func (r *Router) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
 	copied := *m
-	copied.Deadline = r.expiryFor(r.hub.PolicyFor(to), m)
+	copied.Deadline = r.expiryFor(r.policyOf(to), m)
 	topic := ""
 	if to.Kind == destination.Topic {
-		topic = to.String()
+		topic = r.settingsOf(to).text
 	}
 	const originHeaders = 2 // the topic and the original destination
 	headers := make([]record.HeaderField, 0, len(m.Headers)+originHeaders)

@@ -24,7 +24,7 @@ type Unrouted struct {
 // MayReachTopic reports whether a destination is a regular topic, or has a route that could lead to one.
 func (r *Router) MayReachTopic(to []destination.Destination) bool {
 	return slices.ContainsFunc(to, func(d destination.Destination) bool {
-		return d.Kind == destination.Topic || r.hub.Config.Routes.Matches(d)
+		return d.Kind == destination.Topic || r.hasRoute(d)
 	})
 }
 
@@ -38,8 +38,8 @@ func (r *Router) ResolveTemporaries(to []destination.Destination, m *record.Mess
 		case err != nil:
 		case d.Temporary():
 			err = r.addDestination(d, m, "")
-		case !r.hub.Config.Routes.Matches(d): // a forward-only route bypasses the limit
-			err = checkBodyLimit(d, r.hub.PolicyFor(d), m)
+		case !r.hasRoute(d): // a forward-only route bypasses the limit
+			err = checkBodyLimit(d, r.policyOf(d), m)
 		}
 		if err != nil {
 			return err
@@ -86,6 +86,9 @@ func (c Commit) Resolve(u *Unrouted) error {
 	}
 	return err
 }
+
+// Publishes reports whether the resolved send has a copy for non-durable subscribers.
+func (c Commit) Publishes() bool { return len(c.staged.Published) > 0 }
 
 // Restart releases what the commit holds, and reports whether the caller must discard the copies and resolve all sends
 // again; see [durable.View.Restart].

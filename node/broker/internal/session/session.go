@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/broker/budget"
@@ -99,18 +100,19 @@ type Session struct {
 	deduplicated *atomic.Uint64
 
 	// Only the connection's reader uses these fields.
-	current  *fanout.Batch
-	hint     int // size of the previous batch in bytes
-	tracked  int // number of sends that were added to Core.resends
-	ops      []Op
-	router   *fanout.Router
-	message  record.Message // the message that Send is processing
-	routing  sendwait.Wait  // in progress from the start of Send until it returns or flushes
-	scratch  [64]byte       // buffer for formatting message IDs
-	wide     bool           // the current message counts in Core.wideSends
-	source   opSource       // the sender of the current operation; see JMS.SetSource
-	upload   *upload        // see AwaitSpace; nil unless a large send is being read
-	departed bool           // see Depart
+	current   *fanout.Batch
+	hint      int // size of the previous batch in bytes
+	tracked   int // number of sends that were added to Core.resends
+	ops       []Op
+	router    *fanout.Router
+	message   record.Message // the message that Send is processing
+	sendBegan time.Time      // the time of that call
+	routing   sendwait.Wait  // in progress from the start of Send until it returns or flushes
+	scratch   [64]byte       // buffer for formatting message IDs
+	wide      bool           // the current message counts in Core.wideSends
+	source    opSource       // the sender of the current operation; see JMS.SetSource
+	upload    *upload        // see AwaitSpace; nil unless a large send is being read
+	departed  bool           // see Depart
 	// idPrefix starts the message IDs that the session generates. If it is empty, the broker generates them.
 	idPrefix string
 	lastID   uint64

@@ -23,25 +23,27 @@ import (
 
 // addUnrouted adds a send that the commit routes, and returns its memory in bytes. Error: the transaction is too large.
 func (s *Session) addUnrouted(t *transaction, to []destination.Destination, m *record.Message) (int, error) {
-	send := fanout.Unrouted{From: s.peer, To: to, Sent: s.core.cfg.Now(), Message: *m}
+	send := fanout.Unrouted{From: s.peer, To: to, Sent: s.sendBegan, Message: *m}
 	n := t.unrouted.add(&send)
-	maxSize := s.core.cfg.TransactionBytes
-	if t.unrouted.size <= maxSize {
+	if t.unrouted.size <= s.core.cfg.TransactionBytes {
 		return n, nil
 	}
+	return n, t.countExcess(send, max(n, CopyBytes))
+}
 
-	// The commit checks the size, because a message without a receiver does not count. This check only keeps a
-	// transaction that cannot commit from filling the spool.
-	commit := s.core.gate.NewCommit(fanout.AllCopies)
+// countExcess counts a send of n bytes beyond the size limit, if it has a receiver. The commit checks the size, because
+// a message without a receiver does not count. This check only keeps a transaction that cannot commit from filling the spool.
+func (t *transaction) countExcess(send fanout.Unrouted, n int) error {
+	commit := t.core.gate.NewCommit(fanout.AllCopies)
 	defer commit.Restart()
 	err := commit.Resolve(&send)
 	if err == nil && commit.HasReceiver() {
-		t.excess += int64(max(n, CopyBytes))
+		t.excess += int64(n)
 	}
-	if t.excess > maxSize {
-		return n, s.core.transactionTooLarge(t.unrouted.size)
+	if t.excess > t.core.cfg.TransactionBytes {
+		return t.core.transactionTooLarge(t.unrouted.size)
 	}
-	return n, err
+	return err
 }
 
 // routedSends holds the copies that the unrouted sends of a transaction have at one moment.
@@ -105,6 +107,10 @@ func (t *transaction) addCopies(r *routedSends, commit fanout.Commit, send *fano
 	}
 	if commit.Copies() > 0 {
 		r.EnsureBatch(int(min(t.unrouted.size, reuse.MaxPooledSize/2)))
+	}
+	if r.Published == nil && commit.Publishes() {
+		const presizedMax = 1024
+		r.Published = make([]dispatch.Publication, 0, min(t.sends, presizedMax))
 	}
 	n, err := t.core.addToTransaction(commit.Router, r.Batch, send.Message, &r.need)
 	if err != nil {

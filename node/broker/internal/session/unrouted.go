@@ -72,7 +72,7 @@ func (u *unroutedSends) grow(n int) {
 	old := u.resident
 	needed := len(old) + n
 	if needed > cap(old) {
-		u.resident = append(reuse.Get(needed+len(old)/2), old...)
+		u.resident = append(reuse.Get(needed+len(old)), old...)
 		reuse.Put(old)
 	}
 }
@@ -165,8 +165,9 @@ func (u *unroutedSends) decode(b []byte, send *fanout.Unrouted) error {
 	count := binary.LittleEndian.Uint32(b[12:])
 	b = b[fixedBytes:]
 
+	previous := send.To
 	send.To = send.To[:0]
-	for range count {
+	for i := range int(count) {
 		const nameOffset = 6
 		if len(b) < nameOffset {
 			return errMalformedSend
@@ -176,7 +177,13 @@ func (u *unroutedSends) decode(b []byte, send *fanout.Unrouted) error {
 		if end > len(b) || kind > destination.RemoteTempTopic {
 			return errMalformedSend
 		}
-		send.To = append(send.To, destination.Destination{Kind: kind, Pattern: b[1] != 0, Name: string(b[nameOffset:end])})
+		d := destination.Destination{Kind: kind, Pattern: b[1] != 0}
+		if name := b[nameOffset:end]; i < len(previous) && previous[i].Name == string(name) {
+			d.Name = previous[i].Name // avoids an allocation
+		} else {
+			d.Name = string(name)
+		}
+		send.To = append(send.To, d)
 		b = b[end:]
 	}
 	enqueue, err := record.ParseEnqueue(b)
