@@ -12,7 +12,7 @@
 //   - "transactions" covers open and prepared transactions. An empty one counts 2 KiB and its name.
 //     At the limit, the transaction is rejected. A session may still use 16 KiB to acknowledge and
 //     to send. Above half of the limit, the messages move to a temporary file. Those that are read
-//     from it for a commit may exceed the limit by the largest transaction.
+//     from it or copied for a commit may exceed the limit by the largest transaction.
 //   - "proposals" covers uncommitted proposals, with 8 MiB and 2,048 frames per session. At the limit,
 //     reading pauses. Up to 16 KiB per session are exempt, so that acknowledgements are still processed.
 //   - "waiting" covers sends that a full queue or subscriber blocks, with 8 MiB and 2,048 sends per
