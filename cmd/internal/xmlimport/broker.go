@@ -78,7 +78,6 @@ const (
 		"and a schedule for a composite destination with a temporary part. It can disconnect a client that does not read. " +
 		"It runs a cron schedule with a day of the month and a day of the week on either day. " +
 		"It confirms and drops a reply to a deleted temporary destination. " +
-		"A new subscription, durable or not, can miss the earlier sends of an open transaction. " +
 		"If applications depend on these, see baton help activemq-differences."
 	jmsClientsDiffer = "Baton closes a JMS connection with maxInactivityDuration=0 that is still unused after 30 seconds. " +
 		"Call start on such a connection. Baton also rejects a queue whose name starts with topic://, and OpenWire versions below 10. " +

@@ -30,7 +30,6 @@ var breakingDifferences = map[string]struct {
 }{
 	"advisory-topics":                  {always, "ActiveMQ.Advisory.Consumer"},
 	"retroactive-consumer":             {always, "ActiveMQ.Retain"},
-	"subscription-before-commit":       {always, "earlier sends of an open transaction"},
 	"scheduler-always-on":              {always, "AMQ_SCHEDULED_"},
 	"topic-backlog-on-disk":            {always, "backlog of a non-durable topic subscriber"},
 	"limits":                           {always, "beyond its limits"},
