@@ -9,11 +9,11 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
-	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
+	"baton/store/record"
 )
 
 func begin(c *client, number int64) openwire.TransactionID {
@@ -233,7 +233,7 @@ func TestProducerWindow(t *testing.T) {
 		c.write(m)
 		require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
 
-		log.FailProposals(broker.ErrDiskFull)
+		log.FailProposals(record.ErrRefused)      // a temporary refusal would make the send wait
 		for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
 			c.write(c.message(queue(to), "text"))
 			require.ElementsMatch(t, []openwire.Type{
