@@ -52,10 +52,20 @@ func (q *Queue) Lag(now int64) Lag {
 	return result
 }
 
-// HoldsOnly reports whether p is the only elastic message of the queue, and is the last undelivered one of its priority.
+// HoldsOnly reports whether p is the only elastic message of the queue. p must be a payload that was just added.
 func (q *Queue) HoldsOnly(p *Payload) bool {
-	endsWithPayload := func(l *level) bool { return len(l.waiting) > 0 && l.waiting[len(l.waiting)-1].payload == p }
-	return q.elastic == p.Size && slices.ContainsFunc(q.levels, endsWithPayload)
+	holds := func(l *level) bool {
+		if len(l.waiting) > 0 {
+			return l.waiting[len(l.waiting)-1].payload == p
+		}
+		for _, m := range l.notWaiting {
+			if m.payload == p {
+				return true
+			}
+		}
+		return false
+	}
+	return q.elastic == p.Size && slices.ContainsFunc(q.levels, holds)
 }
 
 // Abandon frees the backlog of a subscriber that is being disconnected, and makes Put drop all later messages. It
