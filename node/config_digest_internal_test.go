@@ -151,7 +151,8 @@ func TestSettingsAreDocumentedKeys(t *testing.T) {
 	settings, err := url.ParseQuery(Config{}.initialSettings())
 	require.NoError(t, err)
 	for name := range settings {
-		assert.Regexp(t, "`"+name+"[`.]", string(reference))
+		key, _, _ := strings.Cut(name, adminapi.SettingRevision)
+		assert.Regexp(t, "`"+key+"[`.]", string(reference))
 	}
 }
 
@@ -164,4 +165,10 @@ func TestDifferentClientListenersAreReported(t *testing.T) {
 	require.Empty(t, differentSettings(usual, settings(":61623", "n2.example:61626")))
 	require.Equal(t, []string{"listen-openwire", "listen-stomp"}, differentSettings(usual, settings("127.0.0.1:61613", "")))
 	require.Equal(t, []string{"listen-openwire"}, differentSettings(usual, settings("10.0.0.2:61613", listener.None)))
+}
+
+// Commit 92494bcd8 describes the same rules differently, because it has other defaults.
+func TestRulesOfAnotherRevisionAreNotCompared(t *testing.T) {
+	current := Config{Like: "activemq"}.initialSettings()
+	require.Empty(t, differentSettings(current, "like=activemq&destinations=other"))
 }
