@@ -24,6 +24,14 @@ func TestQueueArgument(t *testing.T) {
 	}
 }
 
+func TestQuotedNameIsOneWordOfAShell(t *testing.T) {
+	for name, want := range map[string]string{
+		"a b": `"a b"`, `CORP\tom`: `"CORP\tom"`, `a"b`: `'a"b'`, "$HOME": `'$HOME'`, `a\`: `'a\'`,
+	} {
+		require.Equal(t, want, destination.QuoteQueue(name))
+	}
+}
+
 // listedName returns the text in the first column of baton queue list.
 func listedName(t *testing.T, name string) string {
 	t.Helper()

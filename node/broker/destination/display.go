@@ -16,26 +16,37 @@ import (
 // with a space, as the label of a durable subscription can, the result is quoted for a shell.
 func Display(text string) string {
 	if strings.HasSuffix(text, " ") {
-		return escape.ShellQuote(escapeInput(text))
+		return escape.ShellQuote(EscapeInput(text))
 	}
-	return escapeInput(text)
+	return EscapeInput(text)
 }
 
-// Quote is like [Display], but always returns the text in double quotes.
-func Quote(text string) string { return `"` + escapeInput(text) + `"` }
+// Quote is like [Display], but always returns the text in quotes. They are double quotes, unless a shell would then
+// change the text.
+func Quote(text string) string {
+	text = EscapeInput(text)
+	if strings.ContainsAny(text, "\"$`!") || strings.Contains(text+`\`, `\\`) {
+		return escape.ShellQuote(text)
+	}
+	return `"` + text + `"`
+}
 
 // DisplayQueue is like [Display] for the name of a queue or the [Label] of a durable subscription.
 func DisplayQueue(name string) string { return Display(FormatQueue(name)) }
 
-// QuoteQueue is like [DisplayQueue], but always returns the name in double quotes.
+// QuoteQueue is like [DisplayQueue], but always returns the name in quotes.
 func QuoteQueue(name string) string { return Quote(FormatQueue(name)) }
 
 // QueueArgument is like [DisplayQueue], but returns one word of a shell command.
-func QueueArgument(name string) string { return escape.ShellQuote(escapeInput(FormatQueue(name))) }
+func QueueArgument(name string) string { return escape.ShellQuote(EscapeQueue(name)) }
 
-// escapeInput applies [escape.Name] to text. It also adds a prefix to a name that would be read as a flag,
-// and escapes non-ASCII white space at either end, which a reader would not copy.
-func escapeInput(text string) string {
+// EscapeQueue is like [EscapeInput] for the name of a queue or the [Label] of a durable subscription.
+func EscapeQueue(name string) string { return EscapeInput(FormatQueue(name)) }
+
+// EscapeInput returns the argument that names a destination, for the JSON output of a command. Unlike [Display], it never
+// adds quotes. It applies [escape.Name] to text, adds a prefix to a name that would be read as a flag, and escapes non-ASCII
+// white space at either end, which a reader would not copy.
+func EscapeInput(text string) string {
 	if strings.HasPrefix(text, "-") {
 		text = prefixes[Queue] + text
 	}
