@@ -37,6 +37,12 @@ func (sc *Scheduler) Remove(ctx context.Context, filter Filter) (removed int, er
 // the log.
 func (sc *Scheduler) Count(filter Filter) (int, error) {
 	sc.term.Store().CatchUp()
+	if filter.Queue != "" {
+		possible, err := sc.MaySendTo(filter.Queue)
+		if err != nil || !possible {
+			return 0, err
+		}
+	}
 	found, _, err := sc.findScheduled(scheduleFilter{Filter: filter}, 0)
 	return len(found), err
 }

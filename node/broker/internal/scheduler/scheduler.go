@@ -103,6 +103,7 @@ type Scheduler struct {
 	postponed            *postponements
 	polled               time.Time     // last search for ready postponements during a scan
 	stopped              chan struct{} // closed when runDeliveries returns
+	targets              targetSet
 
 	overdue struct {
 		sync.Mutex
