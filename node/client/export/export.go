@@ -41,7 +41,12 @@ type line struct {
 // first value. It fails if the line cannot represent a header or a JMS property. JMS properties have
 // their types only if the subscription has the header [stomp.HeaderExport].
 func Format(m *client.Message) ([]byte, error) {
-	l, err := newLine(m)
+	return format(m, m.Peer().Shovel)
+}
+
+// format implements Format. hasShovel is true if the broker has the shovel extension.
+func format(m *client.Message, hasShovel bool) ([]byte, error) {
+	l, err := newLine(m, hasShovel)
 	if err != nil {
 		return nil, fmt.Errorf("cannot export message %s: %w; use \"baton queue migrate\" or \"baton queue move\"", m.ID, err)
 	}
@@ -49,7 +54,7 @@ func Format(m *client.Message) ([]byte, error) {
 	return append(encoded, '\n'), err
 }
 
-func newLine(m *client.Message) (*line, error) {
+func newLine(m *client.Message, hasShovel bool) (*line, error) {
 	l := &line{
 		ID:            m.ID,
 		Destination:   m.Destination,
@@ -65,7 +70,7 @@ func newLine(m *client.Message) (*line, error) {
 	}
 
 	var portable jms.Portable
-	if m.Peer().Shovel { // without the shovel extension, a producer could have forged the headers
+	if hasShovel { // without the shovel extension, a producer could have forged the headers
 		var err error
 		portable, err = jms.ParsePortable(m.Get)
 		if err != nil {
