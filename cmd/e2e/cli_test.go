@@ -331,7 +331,8 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Len(t, messages, 701, "all pages are printed")
 		require.Equal(t, []string{"4-3", "three"}, []string{messages[0].Ref, messages[0].Body})
 
-		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 remaining: some messages are no longer in the queue\n"},
+		require.Equal(t,
+			outcome{code: 1, stdout: "2 moved, 1 remaining: some messages are no longer in the queue\n", stderr: "not moved: 4-9999\n"},
 			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
 		o = run(t, "", "queue", "list")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)

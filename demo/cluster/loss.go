@@ -39,6 +39,7 @@ type removalKey struct {
 	member *member
 	remote string // caller's address as host:port
 	action string
+	part   int
 }
 
 // removal is a purge or move that a node has started.
@@ -187,6 +188,7 @@ type logRecord struct {
 	Msg    string
 	Action string
 	Remote string
+	Part   int // number of the queue in a request for several queues, starting at 1
 
 	Queue string // start only
 	To    string // start only
@@ -203,7 +205,7 @@ func (k *lossChecker) readLine(m *member, line adminapi.LogLine) {
 	if err != nil {
 		return
 	}
-	key := removalKey{member: m, remote: record.Remote, action: record.Action}
+	key := removalKey{member: m, remote: record.Remote, action: record.Action, part: record.Part}
 	r := k.removals[key]
 	switch {
 	case record.Msg == removalStarted:

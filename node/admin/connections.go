@@ -20,11 +20,11 @@ const (
 	requestTimeout = 30 * time.Second // for a whole request, including its body
 	idleTimeout    = 2 * time.Minute  // between two requests
 
-	// A client must read writeChunk bytes of a response within writeTimeout. A backup has a longer
+	// A client must read writeChunk bytes of a response within writeTimeout. A backup or an export has a longer
 	// timeout, because it is often piped into another program.
-	writeChunk         = 64 << 10
-	writeTimeout       = 30 * time.Second
-	backupWriteTimeout = 5 * time.Minute
+	writeChunk           = 64 << 10
+	writeTimeout         = 30 * time.Second
+	downloadWriteTimeout = 5 * time.Minute
 
 	turnover = 100 * time.Millisecond // see connlimit.Config.Turnover
 )
@@ -53,9 +53,9 @@ func (l limitedListener) Accept() (net.Conn, error) {
 
 // conn is an admin connection. Each of its writes has a deadline.
 type conn struct {
-	net.Conn // a *certs.Conn if the port accepts TLS
-	entry    *connlimit.Entry
-	isBackup atomic.Bool // the current request is a backup
+	net.Conn   // a *certs.Conn if the port accepts TLS
+	entry      *connlimit.Entry
+	isDownload atomic.Bool // the current request is a backup or an export
 
 	// Only the handler of the current request uses these fields.
 	rank     connlimit.Rank
@@ -64,8 +64,8 @@ type conn struct {
 
 func (c *conn) Write(p []byte) (written int, err error) {
 	timeout := writeTimeout
-	if c.isBackup.Load() {
-		timeout = backupWriteTimeout
+	if c.isDownload.Load() {
+		timeout = downloadWriteTimeout
 	}
 	for chunk := range slices.Chunk(p, writeChunk) {
 		_ = c.SetWriteDeadline(time.Now().Add(timeout)) // if this fails, the write fails too
@@ -123,7 +123,7 @@ func trackConn(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := connOf(r)
 		c.rank = connlimit.Stranger
-		c.isBackup.Store(false)
+		c.isDownload.Store(false)
 		// The running requests and the idle connections of a host count as two owners. If the host has
 		// more idle connections than requests, an idle connection is then evicted first.
 		c.entry.SetOwner(c.rank, "request from "+c.entry.Host)

@@ -77,7 +77,11 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 			defer r.Close()
 			return errorOf(io.ReadAll(r))
 		},
+		"Export": func() error { return errorOf(c.Export(ctx, q, nil, func(adminapi.ExportEntry) error { return nil })) },
 
+		"PurgeSelection":      func() error { return errorOf(c.PurgeSelection(ctx, q, nil, nil)) },
+		"PurgeQueues":         func() error { return errorOf(c.PurgeQueues(ctx, adminapi.QueueSet{Queues: []string{q}}, nil)) },
+		"DeleteQueues":        func() error { return errorOf(c.DeleteQueues(ctx, adminapi.QueueSet{Queues: []string{q}}, nil)) },
 		"MarkFaultsRequested": func() error { return c.MarkFaultsRequested(ctx, time.Now()) },
 	}
 }

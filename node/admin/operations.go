@@ -30,9 +30,11 @@ type Operator interface {
 	// Publish stores a message and returns its ID after the commit.
 	Publish(ctx context.Context, queue string, m adminapi.Publish) (id string, err error)
 	// Purge and Move call the progress callback on the caller's goroutine. They return the final
-	// progress even after an error. Purge removes all messages if `refs` is empty.
-	Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error)
+	// progress even after an error. Purge removes all messages if the selection is nil.
+	Purge(ctx context.Context, queue string, s *adminapi.Selection, report func(adminapi.Progress)) (adminapi.Progress, error)
 	Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error)
+	// Export calls write for each selected message, on the caller's goroutine. It stops at an error from write.
+	Export(ctx context.Context, queue string, s *adminapi.Selection, write func(adminapi.ExportEntry) error) (adminapi.Progress, error)
 	// DeleteQueue returns after the deletion is committed.
 	DeleteQueue(ctx context.Context, queue string) error
 	PauseQueue(ctx context.Context, queue string, paused bool) error
@@ -74,11 +76,14 @@ func isDryRun(r *http.Request) bool { return r.URL.Query().Get("dry_run") == "tr
 
 // logRemovalStart logs the start of a purge or move, unless the request is a dry run. The request's audit entry
 // follows when the operation ends, with the same action and remote address. more holds additional key-value pairs.
-func (s *Server) logRemovalStart(r *http.Request, action, queue string, more ...any) {
+func (s *Server) logRemovalStart(r *http.Request, action, queue string, selection *adminapi.Selection, more ...any) {
 	if isDryRun(r) {
 		return
 	}
 	args := []any{"action", action, "user", callerOf(r).name, "remote", r.RemoteAddr, "queue", queue}
+	if selection != nil { // a node that is killed during the operation writes no audit entry
+		args = append(args, "details", truncateText(selection.String(), textMax))
+	}
 	s.cfg.Logger.Info("queue operation started", append(args, more...)...)
 }
 
@@ -117,6 +122,11 @@ func toStatusError(err error) *StatusError {
 		return r
 	}
 	return &StatusError{http.StatusInternalServerError, adminapi.CodeFailed, err}
+}
+
+// toAPIError returns the form of an error in a stream of results.
+func toAPIError(err error) *adminapi.Error {
+	return &adminapi.Error{Code: toStatusError(err).Code, Message: err.Error()}
 }
 
 func writeStatusError(w http.ResponseWriter, err error) {
@@ -167,13 +177,21 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request, queue stri
 		badRequest(w, "%v", err)
 		return
 	}
-	page, err := s.cfg.Operator.Browse(r.Context(), queue, adminapi.Browse{
-		After:    r.URL.Query().Get("after"),
+	query := r.URL.Query()
+	request := adminapi.Browse{
+		After:    query.Get("after"),
 		Limit:    limit,
 		Body:     body,
-		Selector: r.URL.Query().Get("selector"),
-		Text:     r.URL.Query().Get("text"),
-	})
+		Refs:     query.Get("refs"),
+		Group:    query.Get("group"),
+		Origin:   query.Get("origin"),
+		Selector: query.Get("selector"),
+		Text:     query.Get("text"),
+	}
+	if !checkSelection(w, request.Selection()) {
+		return
+	}
+	page, err := s.cfg.Operator.Browse(r.Context(), queue, request)
 	writeResult(w, page, err)
 }
 
@@ -264,22 +282,46 @@ func hasBody(r *http.Request) bool {
 	return err != io.EOF
 }
 
-// handlePurge removes the messages that the request body lists. A request without a body removes all
-// messages of the queue.
-func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request, queue string) {
-	var selection adminapi.Purge
-	if hasBody(r) {
-		if !decodeBody(w, r, adminapi.MoveMax, &selection) {
-			return
-		}
-		if len(selection.Refs) == 0 {
-			badRequest(w, "no messages selected: refs is empty")
-			return
-		}
+// decodeSelection returns the selection in the body of a request, and records it for the audit log. A request without
+// a body selects all messages. On failure, it writes the error response and returns false.
+func decodeSelection(w http.ResponseWriter, r *http.Request) (selection *adminapi.Selection, ok bool) {
+	if !hasBody(r) {
+		return nil, true
 	}
-	s.logRemovalStart(r, "purge", queue)
+	selection = &adminapi.Selection{}
+	if !decodeBody(w, r, adminapi.MoveMax, selection) {
+		return nil, false
+	}
+	auditDetail(w, describeSelection(selection))
+	return selection, checkSelection(w, selection)
+}
+
+// checkSelection reports whether a selection is valid. If not, it writes the error response.
+func checkSelection(w http.ResponseWriter, selection *adminapi.Selection) bool {
+	err := selection.Check()
+	if err != nil {
+		badRequest(w, "%v", err)
+	}
+	return err == nil
+}
+
+// describeSelection returns the end of the details in an audit entry. A support bundle redacts details that contain "=".
+func describeSelection(selection *adminapi.Selection) string {
+	if selection == nil {
+		return ""
+	}
+	return " " + selection.String()
+}
+
+// handlePurge removes the messages that the request body selects.
+func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request, queue string) {
+	selection, ok := decodeSelection(w, r)
+	if !ok {
+		return
+	}
+	s.logRemovalStart(r, "purge", queue, selection)
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.operatorFor(w, r).Purge(r.Context(), queue, selection.Refs, report)
+		return s.operatorFor(w, r).Purge(r.Context(), queue, selection, report)
 	})
 }
 
@@ -288,13 +330,15 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request, queue string
 	if !decodeBody(w, r, adminapi.MoveMax, &m) {
 		return
 	}
-	hasRefs := len(m.Refs) > 0
-	hasBoth := m.All && m.Refs != nil // an empty list must not select all messages
-	if m.All == hasRefs || hasBoth {
-		badRequest(w, "set exactly one of the fields refs and all")
+	hasSelection := adminapi.NewSelection(m.Refs, m.Filter) != nil || m.Before != nil
+	if m.All == hasSelection {
+		badRequest(w, "set exactly one of the fields refs and all, or set a filter instead of all")
 		return
 	}
-	auditDetail(w, " to "+cmp.Or(m.To, "their original queues"))
+	auditDetail(w, " to "+cmp.Or(m.To, "their original queues")+describeSelection(m.Selection()))
+	if !checkSelection(w, m.Selection()) {
+		return
+	}
 	if m.To != "" {
 		to, ok := parseQueue(w, "to", m.To)
 		if !ok || !s.checkBypass(w, r, to) {
@@ -302,7 +346,7 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request, queue string
 		}
 		m.To = to
 	}
-	s.logRemovalStart(r, "move", queue, "to", m.To)
+	s.logRemovalStart(r, "move", queue, m.Selection(), "to", m.To)
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 		return s.operatorFor(w, r).Move(r.Context(), queue, m, report)
 	})
@@ -331,8 +375,7 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 		}
 	})
 	failedBeforeStart := err != nil && !headerSent && p.Done == 0
-	refused := failedBeforeStart && toStatusError(err).Status < http.StatusInternalServerError
-	if !refused {
+	if headerSent || !isRefusal(p, err) {
 		auditCount(w, p.Done)
 	}
 	switch {
@@ -343,9 +386,14 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 		writeStatusError(w, err)
 	default:
 		auditFailure(w, err.Error())
-		p.Error = &adminapi.Error{Code: toStatusError(err).Code, Message: err.Error()}
+		p.Error = toAPIError(err)
 		write(p)
 	}
+}
+
+// isRefusal reports whether a purge or a move has failed before it could change anything.
+func isRefusal(p adminapi.Progress, err error) bool {
+	return err != nil && p.Done == 0 && toStatusError(err).Status < http.StatusInternalServerError
 }
 
 func (s *Server) handleDeleteQueue(w http.ResponseWriter, r *http.Request, queue string) {
@@ -376,7 +424,7 @@ func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer backup.Release()
-	connOf(r).isBackup.Store(true)
+	connOf(r).isDownload.Store(true)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if backup.Warning != "" {
 		w.Header().Set(adminapi.HeaderWarning, backup.Warning)

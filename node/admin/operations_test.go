@@ -50,9 +50,12 @@ func (f *fakeOperator) Publish(_ context.Context, queue string, m adminapi.Publi
 }
 
 func (f *fakeOperator) Purge(
-	_ context.Context, queue string, refs []string, tell func(adminapi.Progress),
+	_ context.Context, queue string, s *adminapi.Selection, tell func(adminapi.Progress),
 ) (p adminapi.Progress, err error) {
-	f.queue, f.refs = queue, refs
+	f.queue, f.refs = queue, nil
+	if s != nil {
+		f.refs = s.Refs
+	}
 	for _, p = range f.progress {
 		tell(p)
 	}
@@ -62,6 +65,13 @@ func (f *fakeOperator) Purge(
 func (f *fakeOperator) Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	f.move = m
 	return f.Purge(ctx, queue, nil, tell)
+}
+
+func (f *fakeOperator) Export(
+	_ context.Context, queue string, _ *adminapi.Selection, write func(adminapi.ExportEntry) error,
+) (adminapi.Progress, error) {
+	f.queue = queue
+	return adminapi.Progress{Done: 1}, errors.Join(write(adminapi.ExportEntry{Message: []byte("{}")}), f.err)
 }
 
 func (f *fakeOperator) DeleteQueue(_ context.Context, queue string) error {

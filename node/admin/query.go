@@ -19,7 +19,7 @@ var queryParameters = map[string][]string{
 	"GET /v1/clients/changes":         {"after"},
 	"GET /v1/schedules":               {"queue", "after", "limit", "body"},
 	logRoute:                          {"after"},
-	"GET /v1/queues/{queue}/messages": {"selector", "text", "after", "limit", "body"},
+	"GET /v1/queues/{queue}/messages": {"refs", "group", "origin", "selector", "text", "after", "limit", "body"},
 	"DELETE /v1/clients/{id}":         {"keep_out_ms"},
 	"DELETE /v1/schedules":            {"all", "id", "queue", "from", "until", "dry_run"},
 	"POST /v1/transfer":               {"to", "force"},
@@ -36,6 +36,8 @@ var queryParameters = map[string][]string{
 	"POST /v1/queues/{queue}/purge":            {"dry_run"},
 	"POST /v1/queues/{queue}/move":             {"dry_run"},
 	"DELETE /v1/queues/{queue}":                {"dry_run"},
+	"POST /v1/queue-sets/purge":                {"dry_run"},
+	"POST /v1/queue-sets/delete":               {"dry_run"},
 	"DELETE /v1/subscriptions/{client}/{name}": {"dry_run"},
 	"POST /v1/transactions/{id}/commit":        {"dry_run"},
 	"POST /v1/transactions/{id}/rollback":      {"dry_run"},
@@ -48,6 +50,9 @@ var (
 
 // routesWithBody lists the routes under /v1 that read a request body, by pattern.
 var routesWithBody = []string{
+	"POST /v1/queue-sets/delete",
+	"POST /v1/queue-sets/purge",
+	"POST /v1/queues/{queue}/export",
 	"POST /v1/queues/{queue}/messages",
 	"POST /v1/queues/{queue}/move",
 	"POST /v1/queues/{queue}/purge",

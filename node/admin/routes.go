@@ -57,8 +57,10 @@ func (s *Server) routes() []route {
 		}},
 		{"log", logRoute, auth.Operate, inOwnLane(s.handleLog)},
 		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, inOwnLane(withQueue(s.handleBrowse))},
+		{"export", "POST /v1/queues/{queue}/export", auth.Operate, withQueue(s.handleExport)},
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, withQueue(s.handlePublish)},
 		{"purge", "POST /v1/queues/{queue}/purge", auth.Operate, withQueue(s.handlePurge)},
+		{"purge queues", "POST /v1/queue-sets/purge", auth.Operate, s.handlePurgeQueues},
 		{"move", "POST /v1/queues/{queue}/move", auth.Operate, withQueue(s.handleMove)},
 		{"pause", "POST /v1/queues/{queue}/pause", auth.Operate, s.pauseHandler(true)},
 		{"resume", "POST /v1/queues/{queue}/resume", auth.Operate, s.pauseHandler(false)},
@@ -70,6 +72,7 @@ func (s *Server) routes() []route {
 
 		{"backup", "GET /v1/backup", auth.Admin, s.handleBackup}, // a backup contains all messages
 		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, withQueue(s.handleDeleteQueue)},
+		{"delete queues", "POST /v1/queue-sets/delete", auth.Admin, s.handleDeleteQueues},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.handleUnsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
 		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(applyRecovery)},

@@ -17,7 +17,7 @@ import (
 // The test of the same name in cmd/internal/rootcmd walks over the flags and the configuration keys.
 func TestEmptyZeroAndNegativeValues(t *testing.T) {
 	// For these parameters, 0 and -1 are ordinary text: a name, a cursor or a search term.
-	text := []string{"queue", "id", "selector", "text", "to", "join", "leave", "node"}
+	text := []string{"queue", "id", "selector", "text", "origin", "to", "join", "leave", "node"}
 	textCursors := []string{"GET /v1/schedules", "GET /v1/queues/{queue}/messages"}
 	// The reference states what 0 means for these parameters.
 	definesZero := []string{"after", "body", "delay", "keep_out_ms", "position"}
@@ -41,8 +41,9 @@ func TestEmptyZeroAndNegativeValues(t *testing.T) {
 
 	for request, fields := range map[string]string{
 		"POST /v1/queues/q/messages": "headers priority expires non_persistent dedup_id",
-		"POST /v1/queues/q/move":     "to refs all",
-		"POST /v1/queues/q/purge":    "refs",
+		"POST /v1/queues/q/move":     "to refs all group origin selector text before",
+		"POST /v1/queues/q/purge":    "refs group origin selector text before",
+		"POST /v1/queue-sets/purge":  "queues pattern group origin selector text",
 		"POST /v1/skip":              "position epoch checksum",
 		"POST /v1/revocations":       "name kind serial cluster dry_run",
 	} {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -25,8 +26,15 @@ const (
 	BrowseBodyMax  = 64 << 10
 	BrowseBody     = 1 << 10 // default number of bytes returned of each body
 	BrowseSearch   = 20_000  // maximum number of messages scanned for one page of a search
+	BrowseRefsMax  = 200     // number of references that always fit into the URL of a browse request
 	PublishMax     = 8 << 20 // maximum size of a publish request, in bytes
 	MoveMax        = 4 << 20 // maximum size of a move or purge request, in bytes
+)
+
+// Maximum lengths of the lists in a [Progress].
+const (
+	KeptRefsMax     = 10_000
+	FirstMatchesMax = 5
 )
 
 // BrowseWholeBody is a value of [Browse.Body] that exceeds the size of every body. It requires a
@@ -101,25 +109,48 @@ type Browse struct {
 	Limit int    // messages per page; 0 means BrowseLimit
 	Body  int    // bytes to return of each body; 0 means BrowseBody, -1 means none
 
-	// Selector and Text filter the messages; a message must match both. A page ends after
-	// [BrowseSearch] scanned messages or after two seconds, even if none matched.
-	Selector string // JMS message selector
-	Text     string // case-insensitive substring of the ID, a header or the body
+	// The remaining fields are those of a [Selection]. A page ends after [BrowseSearch] scanned messages
+	// or after two seconds, even if none matched.
+	Refs                          string // at most BrowseRefsMax references, separated by commas
+	Group, Origin, Selector, Text string
+}
+
+// Selection returns the selection of b, or nil if b selects all messages.
+func (b Browse) Selection() *Selection {
+	var refs []string
+	if b.Refs != "" {
+		refs = strings.Split(b.Refs, ",")
+	}
+	return NewSelection(refs, Filter{Group: b.Group, Origin: b.Origin, Selector: b.Selector, Text: b.Text})
 }
 
 // Move selects messages to move to another destination.
 type Move struct {
 	// To is the target in the notation of [destination.ParseQueue]. If it is empty, each dead letter
 	// returns to its original queue or durable subscription.
-	To   string   `json:"to,omitempty"`
-	Refs []string `json:"refs,omitempty"` // messages to move; cannot be combined with All
-	All  bool     `json:"all,omitempty"`  // move all messages; cannot be combined with Refs
+	To  string `json:"to,omitempty"`
+	All bool   `json:"all,omitempty"` // move all messages; cannot be combined with the fields below
+
+	// The remaining fields are those of a [Selection].
+	Refs []string `json:"refs,omitempty"`
+	Filter
+	Before []string `json:"before,omitzero"`
 }
 
-// Purge lists the messages to delete, and must not be empty. To delete all messages, send a purge
-// request without a body.
-type Purge struct {
-	Refs []string `json:"refs"`
+// NewMove returns the request that moves a selection, which may be nil, to a target.
+func NewMove(to string, s *Selection) Move {
+	if s == nil {
+		return Move{To: to, All: true}
+	}
+	return Move{To: to, Refs: s.Refs, Filter: s.Filter, Before: s.Before}
+}
+
+// Selection returns the selection of m, or nil if m.All is set.
+func (m Move) Selection() *Selection {
+	if m.All {
+		return nil
+	}
+	return &Selection{Refs: m.Refs, Filter: m.Filter, Before: m.Before}
 }
 
 // Publish is a message to add to a queue.
@@ -138,13 +169,19 @@ type Publish struct {
 type Progress struct {
 	Done     uint64 `json:"done"`
 	Kept     uint64 `json:"kept"`  // messages skipped because they are unacknowledged or cannot be moved
-	Total    uint64 `json:"total"` // number of messages at the start
+	Total    uint64 `json:"total"` // number of messages at the start, without those that fail the filter
 	Finished bool   `json:"finished,omitempty"`
 	Error    *Error `json:"error,omitempty"`
 	// Reason explains why messages were skipped, if that is known.
 	Reason string `json:"reason,omitempty"`
 	// Unacked is the part of Kept that consumers or prepared transactions hold.
 	Unacked uint64 `json:"unacknowledged,omitempty"`
+	// KeptRefs lists the requested references that count in Kept, but not in Unacked. Only the last report has it.
+	KeptRefs []string `json:"kept_refs,omitempty"`
+
+	// Only the preview of a selection has the remaining fields.
+	First []string `json:"first_refs,omitempty"` // references of the first messages that count in Done
+	End   []string `json:"end,omitempty"`        // the value for Selection.Before; set only with a filter
 }
 
 // Subscription is a durable subscription.
@@ -187,6 +224,9 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 	if b.Body != 0 { // in the query, 0 means no body, and a missing parameter means the default
 		q.Set("body", strconv.Itoa(max(b.Body, 0)))
 	}
+	setString(q, "refs", b.Refs)
+	setString(q, "group", b.Group)
+	setString(q, "origin", b.Origin)
 	setString(q, "selector", b.Selector)
 	setString(q, "text", b.Text)
 	var page Page
@@ -200,7 +240,7 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 		return page, textfmt.PlainError(err)
 	}
 	err := c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &page)
-	return page, err
+	return page, explainUnknownField(err)
 }
 
 // Publish adds a message to a queue, and returns its ID after the commit.
@@ -221,12 +261,39 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 // Purge deletes all messages of a queue, except delivered ones that await acknowledgement. It
 // reports progress to fn, which may be nil.
 func (c *Client) Purge(ctx context.Context, queue string, fn func(Progress)) (Progress, error) {
-	return c.postWithProgress(ctx, queuePath(queue, "/purge"), nil, fn)
+	return c.PurgeSelection(ctx, queue, nil, fn)
+}
+
+// PurgeSelection is like [Client.Purge], but deletes only the selected messages.
+func (c *Client) PurgeSelection(ctx context.Context, queue string, s *Selection, fn func(Progress)) (Progress, error) {
+	return c.postWithProgress(ctx, queuePath(queue, "/purge"), selectionBody(s), fn)
+}
+
+// selectionBody returns the body of a request for a selection. A request without a body selects all messages.
+func selectionBody(s *Selection) any {
+	if s == nil {
+		return nil
+	}
+	return s
+}
+
+// explainUnknownField converts the refusal of a parameter or a field that the node does not know to [ErrUnsupported].
+// Such a refusal has no code of its own.
+func explainUnknownField(err error) error {
+	if CodeOf(err) != CodeBadRequest {
+		return err
+	}
+	refusal, _ := errors.AsType[*Error](err)
+	text := strings.TrimPrefix(refusal.Message, "invalid request body: ")
+	if !strings.HasPrefix(text, "unknown parameter") && !strings.HasPrefix(text, "unknown field") {
+		return err
+	}
+	return fmt.Errorf("%v: %w", err, ErrUnsupported)
 }
 
 // Remove is like [Client.Purge], but deletes only the listed messages. The list must not be empty.
 func (c *Client) Remove(ctx context.Context, queue string, refs []string, fn func(Progress)) (Progress, error) {
-	return c.postWithProgress(ctx, queuePath(queue, "/purge"), Purge{refs}, fn)
+	return c.PurgeSelection(ctx, queue, &Selection{Refs: refs}, fn)
 }
 
 // PauseQueue pauses or resumes delivery from a queue. The setting survives failover.
@@ -265,18 +332,19 @@ func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
 func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
 	resp, err := c.sendJSON(ctx, http.MethodPost, path, nil, body)
 	if err != nil {
-		return p, err
+		return p, explainUnknownField(err)
 	}
 	defer resp.Body.Close()
 	sc := bufio.NewScanner(resp.Body)
 	sc.Buffer(make([]byte, 0, 4096), maxLineSize)
 	for sc.Scan() {
-		p = Progress{}
-		if err := json.Unmarshal(sc.Bytes(), &p); err != nil {
-			return p, fmt.Errorf("invalid progress report from node at %s: %w", c.Address, err)
+		var next Progress
+		if err := json.Unmarshal(sc.Bytes(), &next); err != nil {
+			return p, WithCode(CodeInDoubt, fmt.Errorf("invalid progress report from node at %s: %w", c.Address, err))
 		}
+		p = next
 		if p.Error != nil {
-			return p, fmt.Errorf("node at %s stopped after %d messages: %s", c.Address, p.Done, p.Error.Message)
+			return p, fmt.Errorf("node at %s stopped after %d messages: %w", c.Address, p.Done, p.Error)
 		}
 		if fn != nil {
 			fn(p)
@@ -286,8 +354,8 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 		}
 	}
 	err = cmp.Or(sc.Err(), io.ErrUnexpectedEOF)
-	return p, fmt.Errorf("node at %s did not finish the operation (at least %d messages processed): %w",
-		c.Address, p.Done, textfmt.PlainError(err))
+	return p, WithCode(CodeInDoubt, fmt.Errorf("node at %s did not finish the operation (at least %d messages processed): %w",
+		c.Address, p.Done, textfmt.PlainError(err)))
 }
 
 // sendJSON is like doRequest, but encodes body as JSON. The body may be nil.

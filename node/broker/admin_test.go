@@ -211,7 +211,7 @@ func TestMove(t *testing.T) {
 		_, err := b.Admin().Publish(context.Background(), "DLQ", m)
 		require.NoError(t, err)
 	}
-	p, err := b.Admin().Move(context.Background(), "DLQ", "", []string{"4-1", "4-2", "4-2", "4-99"}, nil)
+	p, err := b.Admin().Move(context.Background(), "DLQ", "", &adminapi.Selection{Refs: []string{"4-1", "4-2", "4-2", "4-99"}}, nil)
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), p.Done)
 	require.Equal(t, uint64(1), p.Kept, "of those named, one is not there")
@@ -237,12 +237,12 @@ func TestMove(t *testing.T) {
 		DedupID:  record.ScopeDedupID("1", "", "/queue/b"),
 	})
 	require.NoError(t, err)
-	p, err = b.Admin().Move(context.Background(), "a", "b", []string{"4-1"}, nil)
+	p, err = b.Admin().Move(context.Background(), "a", "b", &adminapi.Selection{Refs: []string{"4-1"}}, nil)
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), p.Done)
 	require.Equal(t, []string{"2", "1", "1"}, texts(browse(t, b, "b", 10)))
 	for to, refs := range map[string][]string{"a": nil, "x\x01": nil, "c": {"nine"}} {
-		_, err = b.Admin().Move(context.Background(), "a", to, refs, nil)
+		_, err = b.Admin().Move(context.Background(), "a", to, adminapi.NewSelection(refs, adminapi.Filter{}), nil)
 		require.Error(t, err, to)
 	}
 }

@@ -39,7 +39,7 @@ var (
 	ErrNoSubscription = brokererr.ErrNoSubscription
 	ErrInUse          = brokererr.ErrInUse
 	ErrNoTemporary    = brokererr.ErrNoTemporary
-	ErrRef            = management.ErrRef
+	ErrRef            = adminapi.ErrRef
 	ErrPage           = management.ErrPage
 	ErrNoPlace        = session.ErrNoPlace
 	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
@@ -55,6 +55,7 @@ type (
 	Index               = storage.Index
 	Messages            = storage.Messages
 	Admin               = management.Admin
+	ExportedMessage     = management.ExportedMessage
 	ExpiredSubscription = durable.Expired
 	Permissions         = access.Permissions
 )

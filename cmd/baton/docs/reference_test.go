@@ -169,6 +169,7 @@ func extractFlagGroups(t *testing.T, commands []command) []flagGroup {
 		{Title: "Audience flags", source: "baton demo", flags: "--serve --serve-keys"},
 		{Title: "Local cluster flags", source: "baton demo", flags: "--base-port --zk"},
 		{Title: "Workload flags", source: "baton demo", flags: "--rate --producers --consumers --body-size --queues"},
+		{Title: "Selection flags", source: "baton queue browse", flags: "--message --selector --text"},
 		{Title: "Dead-letter flags", source: "baton queue browse", flags: "--origin --group"},
 	}
 	emptySection := regexp.MustCompile(`(?m)^\n[\w ]*[Ff]lags:\n(\n|\z)`)

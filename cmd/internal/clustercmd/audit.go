@@ -128,7 +128,7 @@ func readAuditLogs(ctx context.Context, target cli.Target, nodes []cli.Node) ([]
 }
 
 // queueActions lists the audited actions whose details start with a queue.
-var queueActions = []string{"publish", "purge", "move", "pause", "resume", "delete queue"}
+var queueActions = []string{"export", "publish", "purge", "move", "pause", "resume", "delete queue"}
 
 // auditRow formats one audit entry as a table row. It escapes client-supplied text.
 func auditRow(entry adminapi.AuditEntry) string {

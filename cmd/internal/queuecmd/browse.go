@@ -2,8 +2,12 @@ package queuecmd
 
 import (
 	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,55 +29,85 @@ func browseCommand() *cobra.Command {
 		Use:   "browse QUEUE",
 		Short: "Show the messages in a queue without consuming them",
 		Long: `Show the messages in a queue in delivery order, including unacknowledged ones.
-Each message begins with a reference such as 4-17, which the --message flag of
-purge, move and retry accepts.`,
+Each message begins with a reference such as 4-17, which --message accepts.
+A message must match all of --message, --group, --origin, --selector and --text.
+The commands export, purge, move and retry select messages with the same flags.`,
 		Example: "  baton queue browse orders\n" +
 			"  baton queue browse orders --selector \"customer = '4711' AND priority > 4\"\n" +
 			"  baton queue browse DLQ --origin payments\n" +
 			"  baton queue browse DLQ --text timeout --count 0 -o json",
 		RunE: onQueue(&operator, func(cmd *cobra.Command, admin *adminapi.Client, queue string) error {
-			var list []adminapi.Message // JSON is printed as one array, and text page by page
-			err := browse(cmd, admin, queue, f, func(m adminapi.Message) error {
-				if cli.WantsJSON(cmd) {
-					list = append(list, m)
-					return nil
-				}
-				return printMessage(cmd.OutOrStdout(), m)
-			})
-			if err != nil {
-				return err
+			if !cli.WantsJSON(cmd) {
+				return browse(cmd, admin, queue, f, func(m adminapi.Message) error { return printMessage(cmd.OutOrStdout(), m) })
 			}
-			// The text form has already been printed.
-			return cli.PrintList(cmd, list, func(io.Writer, []adminapi.Message) error { return nil })
+			array := jsonArray{cmd: cmd}
+			if err := browse(cmd, admin, queue, f, array.add); err != nil {
+				return err // the array has no end, so that no reader takes it for the whole queue
+			}
+			return array.end()
 		}),
 	}
-	addDeadLetterFlags(c, &f.filter)
+	f.addFlags(c)
 	operator.AddFlags(c)
 	c.Flags().IntVar(&f.count, "count", 100, "maximum number of messages; 0 means all")
-	c.Flags().Var(bytesize.Flag(&f.request.Body, adminapi.BrowseBody), "body",
+	c.Flags().Var(bytesize.Flag(&f.body, adminapi.BrowseBody), "body",
 		fmt.Sprintf("`bytes` of each body to show, at most %d; 0 means none", adminapi.BrowseBodyMax))
-	c.Flags().StringVar(&f.request.Selector, "selector", "", "show only messages that match this JMS `selector`")
-	c.Flags().StringVar(&f.request.Text, "text", "", "show only messages whose ID, headers or body contain this `text`")
-	c.Flags().StringVar(&f.request.After, "after", "", "start after the message with this `reference`")
+	c.Flags().StringVar(&f.after, "after", "", "start after the message with this `reference`")
 	return c
+}
+
+// A jsonArray prints messages as one indented array, without keeping them in memory.
+type jsonArray struct {
+	cmd     *cobra.Command
+	started bool
+}
+
+func (a *jsonArray) add(m adminapi.Message) error {
+	element, err := json.MarshalIndent(m, "  ", "  ")
+	if err != nil {
+		return err
+	}
+	separator := ","
+	if !a.started {
+		cli.BeginJSONStream(a.cmd)
+		a.started = true
+		separator = "["
+	}
+	_, err = fmt.Fprintf(a.cmd.OutOrStdout(), "%s\n  %s", separator, element)
+	return err
+}
+
+func (a *jsonArray) end() error {
+	if !a.started {
+		return cli.PrintList[adminapi.Message](a.cmd, nil, nil)
+	}
+	_, err := io.WriteString(a.cmd.OutOrStdout(), "\n]\n")
+	return err
 }
 
 // browseFlags holds the flags of baton queue browse.
 type browseFlags struct {
-	request adminapi.Browse
-	filter  dlq.Filter
-	count   int // maximum number of messages; 0 means all
+	selectionFlags
+	after string
+	body  int // bytes to show of each body
+	count int // maximum number of messages; 0 means all
 }
 
 // browse calls show for each message of the queue that the flags select.
-// It fails if --group or --origin is the only filter and matches no message.
 func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFlags, show func(adminapi.Message) error) error {
 	const pageSize = 200
-	request := f.request
-	if request.Body == 0 {
-		request.Body = -1 // in a request, 0 selects the default
+	refs, err := adminapi.ParseRefs(f.refs)
+	if err != nil {
+		return err
 	}
-	onlyDeadLetterFilter := f.filter != (dlq.Filter{}) && request.Selector == "" && request.Text == ""
+	request := adminapi.Browse{
+		After:    f.after,
+		Body:     cmp.Or(f.body, -1), // in a request, 0 selects the default
+		Group:    f.filter.Group,
+		Origin:   f.filter.Origin,
+		Selector: f.filter.Selector,
+		Text:     f.filter.Text,
+	}
 	hasLimit := f.count > 0
 	shown := 0
 	for {
@@ -81,31 +115,51 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFl
 		if hasLimit {
 			request.Limit = min(pageSize, f.count-shown)
 		}
-		page, err := dlq.Browse(cmd.Context(), admin, queue, request, f.filter)
+		page, err := browsePage(cmd.Context(), admin, queue, request, refs)
 		if err != nil {
 			return err
 		}
-		firstPage := request.After == ""
-		if onlyDeadLetterFilter && firstPage && len(page.Messages) == 0 {
-			return noMatchError(queue)
-		}
-
 		for _, m := range page.Messages {
 			if err := show(m); err != nil {
 				return err
 			}
 		}
 		shown += len(page.Messages)
-		lastPage := page.Next == ""
-		if lastPage {
+		switch {
+		case page.Next == "" && f.after == "":
+			return f.checkMatches(queue, uint64(shown))
+		case page.Next == "":
 			return nil
-		}
-		if hasLimit && shown >= f.count {
+		case hasLimit && shown >= f.count:
 			fmt.Fprintf(cmd.ErrOrStderr(), "to see more messages, continue with --after %s\n", page.Next)
 			return nil
 		}
 		request.After = page.Next
 	}
+}
+
+// browsePage requests one page. If refs is not nil, the request has as many of the remaining references as fit into a URL.
+func browsePage(
+	ctx context.Context, admin *adminapi.Client, queue string, request adminapi.Browse, refs []adminapi.Ref,
+) (adminapi.Page, error) {
+	after, err := adminapi.ParseRef(request.After)
+	if err == nil && refs != nil { // the leader refuses a malformed position
+		passed, found := slices.BinarySearchFunc(refs, after, adminapi.Ref.Compare)
+		if found {
+			passed++
+		}
+		refs = refs[min(passed, len(refs)-1):] // a request without references would select all messages
+	}
+	var texts []string
+	for _, ref := range refs[:min(len(refs), adminapi.BrowseRefsMax)] {
+		texts = append(texts, ref.String())
+	}
+	request.Refs = strings.Join(texts, ",")
+	page, err := admin.Browse(ctx, queue, request)
+	if page.Next == "" && len(refs) > len(texts) {
+		page.Next = texts[len(texts)-1]
+	}
+	return page, err
 }
 
 // printMessage prints a message with its headers and body. It escapes terminal control characters.
@@ -126,8 +180,8 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	return w.Flush()
 }
 
-// printMessageBody writes the indented body of a message. A binary body is written in hexadecimal.
-func printMessageBody(w io.Writer, m adminapi.Message) {
+// formatBodyStart returns the part of a body that the leader has sent, without escaping it. A binary body is in hexadecimal.
+func formatBodyStart(m adminapi.Message) string {
 	body := m.Text
 	isBinary := m.Binary != nil
 	if isBinary {
@@ -136,7 +190,12 @@ func printMessageBody(w io.Writer, m adminapi.Message) {
 	if m.Truncated {
 		body += " ..."
 	}
-	for line := range strings.Lines(body) {
+	return body
+}
+
+// printMessageBody writes the indented body of a message.
+func printMessageBody(w io.Writer, m adminapi.Message) {
+	for line := range strings.Lines(formatBodyStart(m)) {
 		fmt.Fprintf(w, "\t%s\n", escape.Text(strings.TrimSuffix(line, "\n")))
 	}
 }

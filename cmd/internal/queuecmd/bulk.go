@@ -1,8 +1,11 @@
 package queuecmd
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,31 +16,22 @@ import (
 	"baton/node/pkg/textfmt"
 )
 
+// bulkResult is the printed result for one queue. Its Queue is the original name.
 type bulkResult struct {
-	Queue string `json:"queue"`
-	adminapi.Progress
-	Deleted          bool `json:"deleted,omitempty"`           // the queue was deleted
-	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
+	adminapi.QueueResult
+	Failure string `json:"error,omitempty"` // set if the command has handled only a part
+	Code    string `json:"code,omitempty"`
 }
 
-// clearLine is the terminal output that erases a progress line.
-const clearLine = "\r\x1b[K"
-
-// bulkOperation performs a purge or a move. It calls report with its progress, unless report is nil.
-type bulkOperation func(report func(adminapi.Progress)) (adminapi.Progress, error)
-
-// runBulk runs a purge or a move. It shows the progress on standard error, if that is a terminal.
-// `verb` labels the count, as in "purged".
-func runBulk(cmd *cobra.Command, verb string, run bulkOperation) (adminapi.Progress, error) {
-	w := cmd.ErrOrStderr()
-	if !cli.IsTerminal(w) {
-		return run(nil)
-	}
-	defer fmt.Fprint(w, clearLine)
-	return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
+// MarshalJSON prints the name of the queue as an argument.
+func (r bulkResult) MarshalJSON() ([]byte, error) {
+	type plain bulkResult // has no methods
+	r.Queue = destination.EscapeQueue(r.Queue)
+	return json.Marshal(plain(r))
 }
 
-func (r bulkResult) print(cmd *cobra.Command, verb string) error {
+// describe returns the result as one line. verb labels the count, as in "purged".
+func (r bulkResult) describe(verb string) string {
 	text := fmt.Sprintf("%d %s", r.Done, verb)
 	if r.Kept > 0 {
 		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Reason)
@@ -45,15 +39,133 @@ func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 	if r.Deleted {
 		text += fmt.Sprintf(", queue %s deleted", destination.QuoteQueue(r.Queue))
 	}
-	return cli.Printf(cmd, r, "%s\n", text)
+	return text
 }
 
-// withRemainder adds the message count of a preview to its effect, and describes the messages that would remain.
-func withRemainder(effect cli.Effect, preview adminapi.Progress) cli.Effect {
+func (r bulkResult) print(cmd *cobra.Command, verb string) error {
+	return cli.Printf(cmd, r, "%s\n", r.describe(verb))
+}
+
+// clearLine is the terminal output that erases a progress line.
+const clearLine = "\r\x1b[K"
+
+// showProgress returns a function that shows a count on standard error, if that is a terminal, and a function that erases
+// it. label follows the count, as in "purged".
+func showProgress(cmd *cobra.Command, label string) (show func(adminapi.Progress), erase func()) {
+	w := cmd.ErrOrStderr()
+	if !cli.IsTerminal(w) {
+		return func(adminapi.Progress) {}, func() {}
+	}
+	show = func(p adminapi.Progress) { fmt.Fprintf(w, "%s%d of %d %s", clearLine, p.Done, p.Total, label) }
+	return show, func() { fmt.Fprint(w, clearLine) }
+}
+
+// A bulkJob is a purge or a move of the selected messages in one queue.
+type bulkJob struct {
+	queue string
+	flags *selectionFlags
+	verb  string // labels the count, as in "purged"
+	// effect returns the sentence that the user confirms, for a count such as "3 messages".
+	effect func(messages string) string
+	// mayKeepUnacked is true if unacknowledged messages that remain are no failure.
+	mayKeepUnacked bool
+	send           func(admin *adminapi.Client, s *adminapi.Selection, report func(adminapi.Progress)) (adminapi.Progress, error)
+}
+
+// run asks for confirmation, performs the job, and prints the result. A filter selects only the messages that
+// were in the queue before the confirmation.
+func (j bulkJob) run(cmd *cobra.Command, admin *adminapi.Client) error {
+	selection := j.flags.selection()
+	var preview adminapi.Progress
+	ok, err := cli.Confirm(cmd, func() (effect cli.Effect, err error) {
+		preview, err = j.sendWithProgress(cmd, admin.Preview(), selection, "checked")
+		if err != nil {
+			return effect, err
+		}
+		return j.describe(cmd, admin, preview)
+	})
+	if !ok {
+		if err == nil && j.isPartial(preview) {
+			return cli.Exit(cli.ExitFailure, nil) // the effect explains the failure
+		}
+		return err
+	}
+	if selection != nil {
+		selection.Before = preview.End
+	}
+
+	result := bulkResult{QueueResult: adminapi.QueueResult{Queue: j.queue}}
+	result.Progress, err = j.sendWithProgress(cmd, admin, selection, j.verb)
+	if err != nil {
+		return explainInterruption(err)
+	}
+	if j.isPartial(result.Progress) {
+		result.Failure, result.Code = result.Reason, adminapi.CodeFailed
+	}
+	if err := result.print(cmd, j.verb); err != nil {
+		return err
+	}
+	if len(result.KeptRefs) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "not %s: %s\n", j.verb, listKeptRefs(result.Progress))
+	}
+	result.adviseOnUnacked(cmd, admin)
+	if result.Failure != "" {
+		return cli.Exit(cli.ExitFailure, nil) // the output explains the failure
+	}
+	return nil
+}
+
+// sendWithProgress sends the request of the job. label follows the count in the progress line.
+func (j bulkJob) sendWithProgress(
+	cmd *cobra.Command, admin *adminapi.Client, s *adminapi.Selection, label string,
+) (adminapi.Progress, error) {
+	show, erase := showProgress(cmd, label)
+	defer erase()
+	p, err := j.send(admin, s, show)
+	if err != nil {
+		return p, err
+	}
+	return p, j.flags.checkMatches(j.queue, p.Done+p.Kept)
+}
+
+// isPartial reports whether the job leaves a selected message that it should have handled.
+func (j bulkJob) isPartial(p adminapi.Progress) bool {
+	return p.Kept > p.Unacked || (p.Kept > 0 && !j.mayKeepUnacked)
+}
+
+// describe returns the effect for a preview: the first matches, the count, and the messages that would remain.
+func (j bulkJob) describe(cmd *cobra.Command, admin *adminapi.Client, preview adminapi.Progress) (cli.Effect, error) {
+	matches, err := fetchMatches(cmd.Context(), admin, j.queue, preview)
+	effect := cli.Effect{Text: describeMatches(matches) + j.effect(textfmt.Count(preview.Done, "message"))}
 	if preview.Kept > 0 {
 		effect.Text += fmt.Sprintf(" It leaves %s: %s.", textfmt.Count(preview.Kept, "message"), escape.Text(preview.Reason))
 	}
-	return effect.WithMessageCount(preview.Done)
+	if len(preview.KeptRefs) > 0 {
+		effect.Text += fmt.Sprintf(" It skips %s.", listKeptRefs(preview))
+	}
+	if matches != nil {
+		effect.Details = map[string]any{"matches": matches}
+	}
+	return effect.WithMessageCount(preview.Done), err
+}
+
+// listKeptRefs returns the references in p.KeptRefs in the notation of --message, and counts those that it lacks.
+func listKeptRefs(p adminapi.Progress) string {
+	text := strings.Join(p.KeptRefs, ",")
+	if more := int(p.Kept-p.Unacked) - len(p.KeptRefs); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// explainInterruption adds to the error of a request that the leader may have done more than it has reported.
+func explainInterruption(err error) error {
+	_, isLost := errors.AsType[*adminapi.UnreachableError](err)
+	code := adminapi.CodeOf(err)
+	if !isLost && code != adminapi.CodeInDoubt && code != adminapi.CodeNoQuorum {
+		return err
+	}
+	return fmt.Errorf("%w; the operation may be partly done, so repeat the command for the rest", err)
 }
 
 // advisedConsumersMax is the maximum number of consumers that adviseOnUnacked lists.
@@ -82,10 +194,4 @@ func (r bulkResult) adviseOnUnacked(cmd *cobra.Command, admin *adminapi.Client) 
 		fmt.Fprintf(w, "Disconnect any other consumers too (see: baton client list --queue %s).\n", queue)
 	}
 	fmt.Fprintf(w, "Then repeat this command, and resume the queue:\n  baton queue resume %s\n", queue)
-}
-
-// addMessageFlag adds --message.
-func addMessageFlag(c *cobra.Command, refs *[]string) {
-	c.Flags().StringSliceVar(refs, "message", nil,
-		"select only the messages with these `references` from baton queue browse")
 }

@@ -2,11 +2,8 @@ package queuecmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +19,7 @@ import (
 
 func deadLettersCommand() *cobra.Command {
 	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
-	var filter dlq.Filter
+	var filter adminapi.Filter
 	c := &cobra.Command{
 		Use:   "dead-letters QUEUE",
 		Short: "Count the dead letters in a queue by origin and reason",
@@ -31,12 +28,18 @@ The reason is a NACK, a redelivery limit, an expiry or a poison acknowledgement
 from a JMS client. Reasons that differ only in numbers or IDs form one group,
 and # replaces the parts that differ. LAST is the age of the newest dead letter.
 
-Pass an ID from the GROUP column to the --group flag of browse, retry or move.`,
+Pass an ID from the GROUP column to the --group flag of browse, export, retry,
+move or purge.`,
 		Example: "  baton queue dead-letters DLQ\n  baton queue dead-letters DLQ --origin payments -o json",
 		RunE: onQueue(&operator, func(cmd *cobra.Command, admin *adminapi.Client, queue string) error {
-			groups, err := dlq.Summarize(cmd.Context(), admin, queue, filter)
+			groups, err := dlq.Summarize(cmd.Context(), admin, queue, dlq.Filter{Group: filter.Group, Origin: filter.Origin})
 			if err != nil {
 				return err
+			}
+			if cli.WantsJSON(cmd) {
+				for _, g := range groups {
+					g.Origin = destination.EscapeInput(g.Origin)
+				}
 			}
 			return cli.PrintList(cmd, groups, func(w io.Writer, groups []*dlq.Group) error {
 				return printGroups(w, queue, groups, admin.Now())
@@ -98,21 +101,18 @@ func reasonColumnWidth(groups []*dlq.Group, tableWidth int) int {
 }
 
 // addDeadLetterFlags adds --group and --origin. Call it after c.RunE is set.
-func addDeadLetterFlags(c *cobra.Command, filter *dlq.Filter) {
+func addDeadLetterFlags(c *cobra.Command, filter *adminapi.Filter) {
 	c.Flags().StringVar(&filter.Group, "group", "",
 		"select only the dead letters of the group with this `ID` from baton queue dead-letters")
 	c.Flags().StringVar(&filter.Origin, "origin", "", "select only the dead letters from this `queue`, topic or durable subscription")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		isGroupID := len(filter.Group) == 8 && strings.Trim(filter.Group, "0123456789abcdef") == ""
 		switch { // an empty value would select all messages
-		case cmd.Flags().Changed("group") && !isGroupID:
+		case cmd.Flags().Changed("group") && !adminapi.IsGroupID(filter.Group):
 			return cli.UsageError("--group %q is not a group ID: use the eight hexadecimal digits from baton queue dead-letters",
 				filter.Group)
 		case cmd.Flags().Changed("origin") && filter.Origin == "":
 			return cli.UsageError("--origin is empty: specify the queue that the dead letters came from")
-		case *filter != dlq.Filter{} && cmd.Flags().Changed("message"):
-			return cli.UsageError("--message cannot be combined with --group or --origin")
 		}
 		if filter.Origin != "" {
 			origin, err := dlq.ParseOrigin(escape.ParseName(filter.Origin))
@@ -123,46 +123,4 @@ func addDeadLetterFlags(c *cobra.Command, filter *dlq.Filter) {
 		}
 		return run(cmd, args)
 	}
-}
-
-func noMatchError(queue string) error {
-	return fmt.Errorf("no dead letter in %s matches --group or --origin (see: baton queue dead-letters %s)",
-		destination.QuoteQueue(queue), destination.QueueArgument(queue))
-}
-
-// selectGroups returns the groups that a move selects with the filter. It fails if there are none,
-// if a group ID is ambiguous, or if a retry selects messages that have no original queue.
-func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, filter dlq.Filter) ([]*dlq.Group, error) {
-	groups, err := dlq.Summarize(ctx, admin, queue, filter)
-	isRetry := to == ""
-	switch {
-	case err != nil:
-		return nil, err
-	case len(groups) == 0:
-		return nil, noMatchError(queue)
-	case filter.Group != "" && len(groups) > 1:
-		return nil, fmt.Errorf("%d groups in %s have the ID %s; add --origin, or select the group in the console",
-			len(groups), destination.QuoteQueue(queue), filter.Group)
-	case isRetry && !slices.ContainsFunc(groups, func(g *dlq.Group) bool { return g.CanRetry(queue) }):
-		return nil, fmt.Errorf("cannot retry these messages, because their origin is no other queue or subscription; " +
-			"use baton queue move --to")
-	}
-	return groups, nil
-}
-
-// describeGroups returns the origin and the reason of the groups. groups must not be empty.
-func describeGroups(groups []*dlq.Group) string {
-	reason := textfmt.Count(len(groups), "different reason")
-	if len(groups) == 1 {
-		reason = groups[0].Reason
-	}
-	origins := map[string]bool{} // a topic has one origin for each durable subscription
-	for _, g := range groups {
-		origins[g.Origin] = true
-	}
-	origin := textfmt.Count(len(origins), "durable subscription")
-	if len(origins) == 1 {
-		origin = destination.Quote(groups[0].Origin)
-	}
-	return fmt.Sprintf("Origin: %s. Reason: %s.", origin, escape.Text(reason))
 }

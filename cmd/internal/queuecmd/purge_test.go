@@ -29,7 +29,7 @@ func TestQueueDeletePurgesOnlyAfterASuccessfulLookup(t *testing.T) {
 		"has 1 consumers":         adminServing(t, http.StatusConflict, `{"code":"in_use","message":"the queue has 1 consumers"}`),
 		"no such queue":           adminServing(t, http.StatusNotFound, `{"code":"no_queue","message":"no such queue"}`),
 	} {
-		_, _, err := checkDeletable(t.Context(), admin, "orders")
+		_, err := adminapi.DeleteWithMessages(t.Context(), admin.Preview(), admin, "orders", nil)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -40,6 +40,6 @@ func TestPurgeSaysHowToRemovePrefetchedMessages(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
 	cmd.SetErr(&advice)
-	bulkResult{Queue: "a b", Progress: adminapi.Progress{Unacked: 2}}.adviseOnUnacked(cmd, admin)
+	bulkResult{QueueResult: adminapi.QueueResult{Queue: "a b", Progress: adminapi.Progress{Unacked: 2}}}.adviseOnUnacked(cmd, admin)
 	require.Contains(t, advice.String(), "  baton queue pause 'a b'\n  baton client disconnect 7\nThen repeat")
 }

@@ -22,6 +22,7 @@ func QueueCommands() []*cobra.Command {
 		queueListCommand(),
 		queueInfoCommand(),
 		browseCommand(),
+		exportCommand(),
 		deadLettersCommand(),
 		pauseCommand(),
 		resumeCommand(),
@@ -102,6 +103,12 @@ func showQueue(cmd *cobra.Command, admin *adminapi.Client, name string) error {
 			fmt.Fprintf(cmd.ErrOrStderr(), "cannot show the first message: %v\n", err)
 		} else if len(page.Messages) > 0 {
 			info.First = &page.Messages[0]
+		}
+	}
+	if cli.WantsJSON(cmd) {
+		info.Name = destination.EscapeQueue(info.Name)
+		for i := range info.Clients {
+			escapeDestinations(&info.Clients[i])
 		}
 	}
 	return cli.Print(cmd, info, info.print)
@@ -209,7 +216,7 @@ func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
 			return err
 		}
 		pastTense := cmd.Name() + "d" // "paused" or "resumed"
-		result := map[string]any{"queue": queue, "paused": paused}
+		result := map[string]any{"queue": destination.EscapeQueue(queue), "paused": paused}
 		return cli.Printf(cmd, result, "queue %s %s\n", destination.QuoteQueue(queue), pastTense)
 	})
 	operator.AddFlags(c)

@@ -18,6 +18,7 @@ import (
 // queueList holds the flags and the state of baton queue list.
 type queueList struct {
 	cli.OperatorFlags
+	queueSetFlags
 	sort  string
 	match string
 	top   int
@@ -37,6 +38,7 @@ terminal, long names are shortened and less important columns are omitted; baton
 queue info shows all values of one queue.`,
 		Example: "  baton queue list\n" +
 			"  baton queue list --sort oldest --top 10\n" +
+			"  baton queue list --pattern 'tmp.>'\n" +
 			"  baton queue list --match billing --watch",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if queueOrder(l.sort) == nil {
@@ -46,6 +48,7 @@ queue info shows all values of one queue.`,
 		},
 	}
 	cli.AddWatchFlag(c)
+	l.addFlags(c, "list only")
 	l.AddFlags(c)
 	c.Flags().StringVar(&l.sort, "sort", "queue",
 		"sort by `column`: "+queueSortNames()+"; numbers sort highest first, and a leading - reverses the order")
@@ -76,12 +79,12 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 	return l.filterAndSort(list), otherSchedules, nil
 }
 
-// filterAndSort applies --match, --sort and --top to list. The value of --sort must be valid.
+// filterAndSort applies --pattern, --match, --sort and --top to list. The value of --sort must be valid.
 func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
 	matches := func(name string) bool { return strings.Contains(strings.ToLower(name), want) }
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool {
-		return !matches(q.Label()) && !matches(destination.DisplayQueue(q.Name))
+		return !l.includes(q.Name) || (!matches(q.Label()) && !matches(destination.DisplayQueue(q.Name)))
 	})
 	slices.SortStableFunc(list, queueOrder(l.sort))
 	if l.top > 0 {
@@ -97,7 +100,11 @@ func (l *queueList) print(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if otherSchedules > 0 && l.match == "" && !cli.WantsJSON(cmd) {
+	if cli.WantsJSON(cmd) {
+		for i := range list {
+			list[i].Name = destination.EscapeQueue(list[i].Name)
+		}
+	} else if otherSchedules > 0 && l.match == "" && l.pattern == "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n",
 			textfmt.Count(otherSchedules, "scheduled message"))
 	}

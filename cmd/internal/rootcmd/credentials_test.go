@@ -52,6 +52,7 @@ var adminCommands = map[string]struct {
 	"cluster rotate-ca":          {"prod --step 4 --timeout 1s", auth.View},
 
 	"queue browse":            {"q", auth.Operate},
+	"queue export":            {"q", auth.Operate},
 	"queue dead-letters":      {"q", auth.Operate},
 	"queue pause":             {"q", auth.Operate},
 	"queue resume":            {"q", auth.Operate},

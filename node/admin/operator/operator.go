@@ -104,6 +104,7 @@ func toAPIError(err error) error {
 		{broker.ErrInUse, http.StatusConflict, adminapi.CodeInUse},
 		{broker.ErrTransaction, http.StatusNotFound, adminapi.CodeNotFound},
 		{broker.ErrRef, http.StatusBadRequest, adminapi.CodeBadRequest},
+		{adminapi.ErrSelection, http.StatusBadRequest, adminapi.CodeBadRequest},
 		{broker.ErrPage, http.StatusBadRequest, adminapi.CodeBadRequest},
 		{broker.ErrDestination, http.StatusBadRequest, adminapi.CodeBadRequest},
 		{broker.ErrMessageSize, http.StatusRequestEntityTooLarge, adminapi.CodeTooLarge},
@@ -162,15 +163,17 @@ func storedHeaders(p adminapi.Publish) (list []record.HeaderField) {
 	return list
 }
 
-func (o Operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
+func (o Operator) Purge(
+	ctx context.Context, queue string, s *adminapi.Selection, report func(adminapi.Progress),
+) (adminapi.Progress, error) {
 	return callBroker(o, waitForIndex, func(a *broker.Admin) (adminapi.Progress, error) {
-		return a.Remove(ctx, queue, refs, report)
+		return a.Remove(ctx, queue, s, report)
 	})
 }
 
 func (o Operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
 	return callBroker(o, waitForIndex, func(a *broker.Admin) (adminapi.Progress, error) {
-		return a.Move(ctx, queue, m.To, m.Refs, report)
+		return a.Move(ctx, queue, m.To, m.Selection(), report)
 	})
 }
 

@@ -1,8 +1,8 @@
 // Package dlq groups the messages of a dead-letter queue by origin and reason, and browses
 // or moves one group.
 //
-// The package runs in the command or console. It uses only the paginated browse and move requests
-// of the admin API, so the leader reads only one page at a time, even in a large queue.
+// The leader runs the [Matcher]. The rest of the package runs in the command or console. It uses only the paginated
+// browse and move requests of the admin API, so the leader reads only one page at a time, even in a large queue.
 package dlq
 
 import (
@@ -64,15 +64,30 @@ var clientLimitCause = regexp.MustCompile(`^java\.lang\.Throwable: .*? exceeds [
 
 // Describe returns the origin and the reason of a message. A dead letter from ActiveMQ has no
 // [HeaderKind], so its failure cause counts as the exception in a poison acknowledgement.
-func Describe(m *adminapi.Message) Letter {
-	l := Letter{Kind: Kind(m.Header(HeaderKind))}
-	l.Origin, _ = ParseOrigin(m.Header(HeaderOrigin)) // an invalid origin is shown unchanged
-	if subscription := m.Header(failure.HeaderSubscription); subscription != "" {
-		l.Topic = l.Origin
-		l.Origin = subscription
-	}
+func Describe(m *adminapi.Message) Letter { return letterHeadersOf(m).describe() }
+
+// letterHeaders holds the values that determine a [Letter].
+type letterHeaders struct{ kind, origin, subscription, cause, client string }
+
+func letterHeadersOf(m *adminapi.Message) letterHeaders {
 	cause := cmp.Or(m.Header(HeaderReason), m.Header(HeaderCause))
-	cause = strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "")
+	return letterHeaders{
+		kind:         m.Header(HeaderKind),
+		origin:       m.Header(HeaderOrigin),
+		subscription: m.Header(failure.HeaderSubscription),
+		cause:        cause[:min(len(cause), causeMax)],
+		client:       m.Header(HeaderClient),
+	}
+}
+
+func (h letterHeaders) describe() Letter {
+	l := Letter{Kind: Kind(h.kind)}
+	l.Origin, _ = ParseOrigin(h.origin) // an invalid origin is shown unchanged
+	if h.subscription != "" {
+		l.Topic = l.Origin
+		l.Origin = h.subscription
+	}
+	cause := strings.ToValidUTF8(h.cause, "")
 	switch {
 	case cause == "":
 		l.Kind = Unknown
@@ -81,7 +96,7 @@ func Describe(m *adminapi.Message) Letter {
 		l.Reason = cause
 	default:
 		l.Kind = Poison
-		l.Reason = describePoison(cause, m.Header(HeaderClient))
+		l.Reason = describePoison(cause, h.client)
 	}
 	return l
 }

@@ -3,11 +3,8 @@ package management
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"baton/node/adminapi"
 	"baton/node/broker/budget"
@@ -95,30 +92,6 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 	return a.router.Publish(ctx, queue, m)
 }
 
-const (
-	bulkRecords = 256     // maximum messages per batch of a bulk request
-	bulkBytes   = 1 << 20 // maximum bytes per batch of a bulk request
-)
-
-// A messageRef identifies a message in a queue by priority and sequence.
-type messageRef struct {
-	priority uint8
-	seq      record.Sequence
-}
-
-func (r messageRef) String() string { return fmt.Sprintf("%d-%d", r.priority, r.seq) }
-
-// parseRef parses a reference of the form PRIORITY-SEQUENCE. Error: ErrRef.
-func parseRef(s string) (messageRef, error) {
-	priority, sequence, _ := strings.Cut(s, "-")
-	isDigit := len(priority) == 1 && '0' <= priority[0] && priority[0] <= '9'
-	seq, err := strconv.ParseUint(sequence, 10, 64)
-	if !isDigit || err != nil {
-		return messageRef{}, fmt.Errorf("%q is %w", s, ErrRef)
-	}
-	return messageRef{priority: priority[0] - '0', seq: record.Sequence(seq)}, nil
-}
-
 // AdminConfig holds the parts of the broker that an [Admin] uses.
 type AdminConfig struct {
 	Policies policy.Table // may be nil
@@ -129,29 +102,12 @@ type AdminConfig struct {
 	BodyMax  int // size in bytes up to which a body is decompressed
 }
 
-func parseRefs(texts []string) (refs []messageRef, err error) {
-	for _, s := range texts {
-		r, err := parseRef(s)
-		if err != nil {
-			return nil, err
-		}
-		refs = append(refs, r)
-	}
-	return refs, nil
-}
-
-// Remove removes the referenced messages from a queue, except those delivered to consumers. If refs
-// is nil, it purges all messages present at the start of the call. The optional progress callback
-// runs after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
-// ErrClosed, and errors from the Proposer and ctx.
-func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
-	return a.runBulk(ctx, name, refs, progress, func(op *bulkOperation, ref messageRef, e index.Entry) error {
-		removed, ok := op.withdrawMessage(ref, e)
-		if ok {
-			op.addRemoval(removed)
-		}
-		return nil
-	})
+// Remove removes the selected messages from a queue, except those delivered to consumers. A nil selection
+// purges all messages present at the start of the call. The progress callback may be nil. An error does not
+// undo earlier batches. Errors: ErrNoQueue, ErrFull, ErrClosed, selector.ErrInvalid, adminapi.ErrRef,
+// adminapi.ErrSelection, and errors from the Proposer and ctx.
+func (a *Admin) Remove(ctx context.Context, name string, s *adminapi.Selection, report func(adminapi.Progress)) (adminapi.Progress, error) {
+	return a.runBulk(ctx, name, s, report, nil)
 }
 
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
@@ -211,9 +167,6 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	}
 	return nil
 }
-
-// ErrRef means that a message reference is malformed.
-var ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, such as 4-17")
 
 // checkUndeclared returns ErrInUse if a queue is declared.
 func (a *Admin) checkUndeclared(name string) error {

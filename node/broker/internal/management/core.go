@@ -1,4 +1,4 @@
-// Package management administers a broker. It browses, purges, moves, pauses and deletes queues. It
+// Package management administers a broker. It browses, exports, purges, moves, pauses and deletes queues. It
 // reports statistics, the workload and the shovel's backlog in the types of the admin API.
 //
 // The package owns the records of the [Monitor]. This file declares what
@@ -9,7 +9,7 @@
 //
 // An operation returns after the index has applied it, so the next read sees the change.
 //
-//   - A purge or move proposes one batch of up to 256 messages at a time, so that it cannot starve
+//   - A purge or move proposes one batch of up to 1024 messages at a time, so that it cannot starve
 //     producers. The messages are withheld from delivery until the batch is committed or rejected.
 //     Unacknowledged deliveries are skipped and counted.
 //   - A move puts the removal and the new message into one batch. The limits of the target queue do not
@@ -54,15 +54,15 @@ type Queues interface {
 	HasWildcardConsumer(name string) bool
 }
 
-// A Queue is a persistent queue. View, Update and Withdraw call the function under the queue's lock.
+// A Queue is a persistent queue. View, Update and WithdrawAll call the function under the queue's lock.
 // The Data of each of its consumers is a [Consumer].
 type Queue interface {
 	Name() string
 	Policy() *policy.Policy
 	View(f func(*queue.Queue))
 	Update(f func(*queue.Queue))
-	// Withdraw excludes the result of take from delivery. It returns nil if that message is gone.
-	Withdraw(take func(*queue.Queue) *queue.Message) *queue.Message
+	// WithdrawAll excludes the results of take from delivery. It returns them, with nil for each one that is gone.
+	WithdrawAll(take func(*queue.Queue) []*queue.Message) []*queue.Message
 	// Status may read one index entry per priority to find the oldest message.
 	Status() QueueStatus
 	// MarkDeleting lets the queue disappear although it has producers.

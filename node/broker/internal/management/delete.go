@@ -73,8 +73,12 @@ func (a *Admin) checkPurgedDeletion(ctx context.Context, name string) error {
 // checkUnscheduled returns ErrInUse if a scheduled message would recreate the queue. A preview ignores the
 // scheduled messages that have no other destination.
 func (a *Admin) checkUnscheduled(name string) error {
+	possible, err := a.features.Scheduler.MaySendTo(name)
+	if err != nil || !possible {
+		return err
+	}
 	id := ""
-	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
+	err = a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
 		toQueue, alone := s.SendsTo(name)
 		isIgnored := a.dryRun && alone
 		if toQueue && !isIgnored {
@@ -204,7 +208,7 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 // purgeAndDeleteOnce removes all messages of a queue, and then deletes the queue unless it is declared. It
 // returns the number of removed messages, also after an error. The error is ErrInUse if a message was kept.
 func (a *Admin) purgeAndDeleteOnce(ctx context.Context, name string, declared bool) (purged uint64, err error) {
-	progress, err := a.Remove(ctx, name, nil, nil) // without references, it removes all messages
+	progress, err := a.Remove(ctx, name, nil, nil)
 	if err != nil {
 		return progress.Done, err
 	}

@@ -37,7 +37,7 @@ func TestBrowseRemoveAndDeleteQueue(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "4-1"}, []string{page.Messages[0].ID, page.Next})
 
-	progress, err := a.Remove(t.Context(), "q", []string{"4-1", "4-9"}, nil)
+	progress, err := a.Remove(t.Context(), "q", &adminapi.Selection{Refs: []string{"4-1", "4-9"}}, nil)
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1, 1}, []uint64{progress.Done, progress.Kept})
 	require.ErrorIs(t, a.DeleteQueue(t.Context(), "q"), brokererr.ErrInUse)

@@ -12,12 +12,11 @@ import (
 	"baton/node/broker/internal/message"
 	"baton/node/broker/internal/queue"
 	"baton/node/broker/jms"
-	"baton/store/index"
 	"baton/store/record"
 )
 
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
-// original queue or durable subscription. If refs is nil, it moves all messages present at the start of the
+// original queue or durable subscription. A nil selection moves all messages present at the start of the
 // call. Each message moves atomically and ignores the target's limits. In a full store, a message that shares
 // its body is skipped. On a full disk, Move waits for up to 30 s. A moved message keeps its ID, original destination,
 // failure cause and redelivered flag. It is not routed, so the caller must authorize a target that
@@ -26,7 +25,9 @@ import (
 // A durable subscription accepts only its own dead letters. If it was created again, the caller must name it
 // as the target, and its topics and selector must match the message. Move returns the errors of Remove,
 // ErrDestination or ErrNoSubscription.
-func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
+func (a *Admin) Move(
+	ctx context.Context, name, to string, s *adminapi.Selection, report func(adminapi.Progress),
+) (adminapi.Progress, error) {
 	if to == name {
 		return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", brokererr.ErrDestination)
 	}
@@ -40,9 +41,7 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 		sourceFilter: a.features.Durables.NewFilter(ctx, a.storedName(name)),
 		targetFilter: a.features.Durables.NewFilter(ctx, target),
 	}
-	return a.runBulk(ctx, name, refs, progress, func(op *bulkOperation, ref messageRef, e index.Entry) error {
-		return mv.add(ctx, op, ref, e)
-	})
+	return a.runBulk(ctx, name, s, report, mv)
 }
 
 // resolveTarget returns the stored name of the target of a move, or "" if to is "". Errors: ErrDestination,
@@ -68,56 +67,24 @@ type move struct {
 	sourceFilter, targetFilter *durable.Filter
 }
 
-// add adds the move of one message to the operation's batch. It skips a message that cannot be moved, and
-// returns only the errors of the read and the filters.
-func (mv *move) add(ctx context.Context, op *bulkOperation, ref messageRef, e index.Entry) error {
-	a := mv.admin
-	stored, gone, err := a.term.Store().Read(op.levelName(ref.priority), e.Sequence, e.Position)
-	if err != nil || gone {
-		return err
-	}
-	if e.Redeliveries == 0 { // otherwise a consumer has selected the message
-		selected, err := mv.sourceFilter.Selects(&stored.Message)
-		if err != nil {
-			return err
-		}
-		if !selected {
-			op.removeUnselected(ref, e)
-			return nil
+// prepare sets the target and the content of a candidate in the source queue, or else returns the reason why the
+// message cannot move. The error is from the filters.
+func (mv *move) prepare(c *candidate, stored *record.Message, source string) (refusal string, err error) {
+	if c.entry.Redeliveries == 0 { // otherwise a consumer has selected the message
+		selected, err := mv.sourceFilter.Selects(stored)
+		if err != nil || !selected {
+			c.unselected = true
+			return "", err
 		}
 	}
-
-	m := *queue.WithoutUnfilteredMark(&stored.Message)
-	to := mv.target
-	refusal := ""
-	if to == "" {
-		to, refusal = a.findOrigin(&m, op.name)
-	} else if destination.Internal(to) {
-		refusal, err = mv.checkSubscription(&m)
-		if err != nil {
-			return err
-		}
+	c.message = new(*queue.WithoutUnfilteredMark(stored))
+	c.to = mv.target
+	if c.to == "" {
+		c.to, refusal = mv.admin.findOrigin(c.message, source)
+	} else if destination.Internal(c.to) {
+		refusal, err = mv.checkSubscription(c.message)
 	}
-	if refusal != "" {
-		op.skipMessage(refusal)
-		return nil
-	}
-
-	resourcesBefore := op.batch.Resources()
-	err = a.router.ReserveQueue(op.batch, to)
-	if err != nil {
-		op.skipMessage(err.Error())
-		return nil
-	}
-	removed, ok := op.withdrawMessage(ref, e)
-	if !ok {
-		op.batch.ReleaseSince(resourcesBefore) // cancels ReserveQueue
-		return nil
-	}
-
-	a.adaptToTarget(&m, op.name, to, removed)
-	op.addMove(ctx, removed, to, m)
-	return nil
+	return refusal, err
 }
 
 // findOrigin returns the stored name of the queue or durable subscription to which a dead letter in the
@@ -181,7 +148,8 @@ func asTopicMessage(letter *record.Message) record.Message {
 
 // adaptToTarget updates the headers and the expiry of a message that moves between two queues. It resets the
 // redelivery count and the deduplication ID. Header flags record an earlier delivery instead of the count.
-func (a *Admin) adaptToTarget(m *record.Message, from, to string, removed removal) {
+func (a *Admin) adaptToTarget(c *candidate, from string) {
+	m, to := c.message, c.to
 	message.UnmarkUnrouted(m, destination.QueueNamed(to))
 	// A message from a durable subscription becomes a queue message.
 	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 {
@@ -194,7 +162,7 @@ func (a *Admin) adaptToTarget(m *record.Message, from, to string, removed remova
 	if destination.Internal(to) {
 		*m = asTopicMessage(m)
 	}
-	message.AddRedeliveryFlags(m, removed.redelivered, removed.inherited)
+	message.AddRedeliveryFlags(m, c.redelivered, c.inherited)
 	if message.IsDeadLetter(m) && a.policies.IsDeadLetterQueue(from) {
 		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
 	}

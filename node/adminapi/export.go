@@ -1,0 +1,52 @@
+package adminapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"baton/node/pkg/textfmt"
+)
+
+// An ExportEntry is one line in the response to an export. Exactly one of Message, Skipped and Result is set.
+type ExportEntry struct {
+	Message json.RawMessage `json:"message,omitempty"` // in the format of package export
+	Skipped string          `json:"skipped,omitempty"` // reference of a message that the format cannot represent
+	Reason  string          `json:"reason,omitempty"`  // set with Skipped
+	Result  *Progress       `json:"result,omitempty"`  // set in the last line
+}
+
+// Export passes the selected messages of a queue to fn in delivery order, and leaves the queue unchanged. It includes
+// unacknowledged messages, and omits those that arrive after its start. It stops at an error from fn. In the result,
+// Done counts the messages that fn has accepted, also after an error.
+func (c *Client) Export(ctx context.Context, queue string, s *Selection, fn func(ExportEntry) error) (p Progress, err error) {
+	resp, err := c.sendJSON(ctx, http.MethodPost, queuePath(queue, "/export"), nil, selectionBody(s))
+	if err != nil {
+		return p, err
+	}
+	defer resp.Body.Close()
+	decoder := json.NewDecoder(resp.Body)
+	for {
+		var entry ExportEntry
+		err := decoder.Decode(&entry)
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		switch {
+		case err != nil:
+			return p, fmt.Errorf("cannot read the response from node at %s: %w", c.Address, textfmt.PlainError(err))
+		case entry.Result != nil && entry.Result.Error != nil:
+			return p, fmt.Errorf("node at %s: %w", c.Address, entry.Result.Error)
+		case entry.Result != nil:
+			return *entry.Result, nil
+		}
+		if err := fn(entry); err != nil {
+			return p, err
+		}
+		if entry.Message != nil {
+			p.Done++
+		}
+	}
+}

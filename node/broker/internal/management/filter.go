@@ -1,0 +1,108 @@
+package management
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/dlq"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/jms"
+	"baton/node/broker/selector"
+	"baton/node/internal/panics"
+	"baton/store/record"
+)
+
+// A messageFilter evaluates an [adminapi.Filter]. A nil or empty field matches all messages.
+type messageFilter struct {
+	ctx      context.Context // ends the evaluation of the selector
+	selector *selector.Evaluator
+	memory   selectormemory.Reservation
+	letters  *dlq.Matcher
+	letter   adminapi.Message // buffer of matchesLetter
+	text     []byte           // in lower case
+	bodyMax  int
+}
+
+// newFilter compiles a filter. The caller must release its memory. Errors: adminapi.ErrSelection,
+// selector.ErrInvalid, ErrFull.
+func (a *Admin) newFilter(ctx context.Context, f adminapi.Filter) (*messageFilter, error) {
+	filter := &messageFilter{ctx: ctx, text: []byte(strings.ToLower(f.Text)), bodyMax: a.bodyMax}
+	if f.Origin != "" {
+		origin, err := dlq.ParseOrigin(f.Origin)
+		if err != nil {
+			return nil, fmt.Errorf("%w: origin: %w", adminapi.ErrSelection, err)
+		}
+		f.Origin = origin
+	}
+	if f.Group != "" || f.Origin != "" {
+		filter.letters = dlq.NewMatcher(dlq.Filter{Group: f.Group, Origin: f.Origin})
+	}
+	if f.Selector == "" {
+		return filter, nil
+	}
+	compiled, err := panics.Parse(selector.ParseConverting, f.Selector)
+	if err != nil {
+		return nil, err
+	}
+	if err := compiled.CheckQuotes(); err != nil {
+		return nil, err
+	}
+	filter.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
+	filter.memory, err = selectormemory.Reserve(a.features.SelectorMemory, compiled, 0) // no destination indexes it
+	return filter, err
+}
+
+// matchesAll reports whether the filter has no condition.
+func (f *messageFilter) matchesAll() bool {
+	return f.selector == nil && f.letters == nil && len(f.text) == 0
+}
+
+// matches reports whether a message meets all conditions. If the context ends, the error is its cause.
+func (f *messageFilter) matches(p *jms.Properties) (matches bool, err error) {
+	if f.selector != nil {
+		matches, err = f.selector.Matches(p)
+		if err != nil {
+			return false, context.Cause(f.ctx)
+		}
+		if !matches {
+			return false, nil
+		}
+	}
+	defer panics.Recover(&err) // the properties and the body are untrusted input
+	return f.matchesText(p.Message) && f.matchesLetter(p.Message), nil
+}
+
+// matchesText reports whether the text is the ID of a message, or occurs in a header's value or in the decoded body.
+// An ID must match as a whole, because its sequence number can contain any short number.
+func (f *messageFilter) matchesText(stored *record.Message) bool {
+	if len(f.text) == 0 {
+		return true
+	}
+	m := jms.NewPreview(stored, f.bodyMax, f.bodyMax).Message
+	contains := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), f.text) }
+	if strings.EqualFold(m.ID, string(f.text)) || contains(m.Body) {
+		return true
+	}
+	return slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return contains([]byte(h.Value)) })
+}
+
+// matchesLetter reports whether a message has the origin and the group of the filter.
+func (f *messageFilter) matchesLetter(stored *record.Message) bool {
+	if f.letters == nil {
+		return true
+	}
+	headers := stored.Headers
+	if message.HeaderIndex(headers, jms.Header) >= 0 { // a dead letter from ActiveMQ has its cause in a JMS property
+		headers = jms.PlainHeaders(stored)
+	}
+	f.letter.Headers = f.letter.Headers[:0]
+	for _, h := range headers {
+		f.letter.Headers = append(f.letter.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
+	}
+	return f.letters.Matches(&f.letter)
+}
