@@ -27,7 +27,7 @@ func (s storedQueue) View(f func(*queue.Queue))   { f(s.q) }
 func (s storedQueue) Update(f func(*queue.Queue)) { f(s.q) }
 func (s storedQueue) Stop(err error)              { panic(err) }
 
-func (s storedQueue) Withdraw(take func(*queue.Queue) *queue.Message) *queue.Message {
+func (s storedQueue) WithdrawAll(take func(*queue.Queue) []*queue.Message) []*queue.Message {
 	return take(s.q)
 }
 

@@ -51,8 +51,8 @@ type Queue interface {
 	View(f func(*queue.Queue))
 	// Update lets f change the queue, and starts any resulting delivery.
 	Update(f func(*queue.Queue))
-	// Withdraw excludes the result of take from delivery. It returns nil if that message is gone.
-	Withdraw(take func(*queue.Queue) *queue.Message) *queue.Message
+	// WithdrawAll excludes the results of take from delivery. It returns them, with nil for each one that is gone.
+	WithdrawAll(take func(*queue.Queue) []*queue.Message) []*queue.Message
 	// Stop stops delivery after a read error.
 	Stop(err error)
 }
@@ -177,15 +177,15 @@ func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 			continue
 		}
 		var expired queue.Dead
-		withdrawn := source.queue.Withdraw(func(q *queue.Queue) *queue.Message {
+		withdrawn := source.queue.WithdrawAll(func(q *queue.Queue) []*queue.Message {
 			found, ok := q.Expire(priority, due.Entry, now.UnixMilli())
 			if !ok {
 				return nil
 			}
 			expired = found
-			return found.Message
+			return []*queue.Message{found.Message}
 		})
-		if withdrawn != nil {
+		if withdrawn != nil && withdrawn[0] != nil {
 			dead = append(dead, deadMessage{source: source, Dead: expired})
 		}
 	}

@@ -246,32 +246,6 @@ func (d *dispatcher) Stop(err error) {
 	d.hub.Term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
-// Withdraw excludes a message from delivery by calling take under the queue's lock. It returns the message, or
-// nil if the message is in use or no longer exists. If the queue cannot tell whether the message still exists,
-// Withdraw reads the index. A read error stops the queue.
-func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
-	var m *queue.Message
-	needsIndexCheck := false
-	d.Update(func(q *queue.Queue) {
-		m = take(q)
-		needsIndexCheck = m != nil && q.NeedsIndexCheck(m)
-	})
-	if !needsIndexCheck {
-		return m
-	}
-	found, err := d.hub.Store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
-	if err != nil {
-		d.Stop(err)
-	}
-	isInIndex := err == nil && len(found) > 0 && found[0].Sequence == m.Sequence
-	if isInIndex {
-		return m
-	}
-	// The index does not confirm the message, so remove it from the queue.
-	d.Update(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
-	return nil
-}
-
 // newMemoryQueue returns the dispatcher of an in-memory queue. See queue.Memory for releaseDelivered.
 func (h *Hub) newMemoryQueue(name string, p policy.Policy, releaseDelivered bool, r role) *dispatcher {
 	_, isSubscriber := r.(*backlog)
