@@ -70,6 +70,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"queue list", "", 0, "a/b%"},
 		{"queue info", "a/b%", 0, "a/b%"},
 		{"queue browse", "a/b%", 0, "4-5"},
+		{"queue export", "a/b%", 0, "body_type"},
 		{"queue dead-letters", "a/b%", 0, "5 messages in 1 group"},
 		{"topic list", "", 0, "SUBS"},
 		{"queue pause", "a/b%", 0, "paused"},
