@@ -14,7 +14,7 @@ import (
 
 // Connection describes a client connection to the leader.
 type Connection struct {
-	ID       uint64    `json:"id"` // connection ID; unique since the node started serving
+	ID       uint64    `json:"id"` // connection ID; below 2^53, and not reused after a failover
 	Remote   string    `json:"remote"`
 	ClientID string    `json:"client_id,omitempty"` // client ID supplied by the client
 	Login    string    `json:"login,omitempty"`     // user name supplied by the client

@@ -74,6 +74,9 @@ func New(cfg Config, listeners ...*Listener) (*Server, error) {
 	s.mu.addresses = map[string]int{}
 	s.changes.revision = uint64(time.Now().UnixMicro()) // exceeds the revisions of the node's earlier servers
 	s.changes.oldest = s.changes.revision
+	// No server accepts a connection per microsecond, so these IDs differ from those of earlier leaders and processes.
+	// They stay below 2^53, which JSON parsers read exactly, until the year 2255.
+	s.lastConn.Store(uint64(time.Now().UnixMicro()))
 	return s, nil
 }
 
