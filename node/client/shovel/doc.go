@@ -33,6 +33,7 @@
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
 //   - A STOMP subscription with [stomp.HeaderExport] receives the type and the typed properties of a JMS
 //     message, and a STOMP send can restore them.
+//   - STOMP deliveries pause while the unacknowledged messages total 16 MiB, which bounds the shovel's memory.
 //   - A slow topic subscriber is disconnected instead of losing messages without notice.
 //   - A queue browser receives one message, a JSON array of [adminapi.Backlog].
 package shovel

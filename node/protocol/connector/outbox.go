@@ -51,6 +51,7 @@ type Consumer struct {
 	Append  func([]byte, *broker.Delivery) ([]byte, DetachedBody)
 	ended   bool // the subscription has ended; guarded by outbox.mu
 	stalled bool // the subscription is in outbox.stalled; guarded by outbox.mu
+	window  byteWindow
 }
 
 // A DetachedBody is a message body that is written to the socket without being copied into the
@@ -198,13 +199,13 @@ func (o *outbox) appendOutput(encode func([]byte) []byte, isFrames bool) {
 func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.closed || o.draining {
+	c := sub.Data.(*Consumer)
+	if o.closed || o.draining || c.window.refuses() {
 		return false
 	}
 	newCharge := chargedBytes(o.bufferedBytes() + n) // detached bodies are charged separately
 	isFull := o.totalBytes() >= o.highWater
 	if isFull || !o.budget.tryReserve(o, o.charged, newCharge) {
-		c := sub.Data.(*Consumer)
 		if !c.stalled && !c.ended {
 			c.stalled = true
 			o.stalled = append(o.stalled, sub)
@@ -234,6 +235,7 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	discard := o.closed || o.draining || c.ended
 	if !discard {
 		o.queueDelivery(c, &d)
+		c.window.add(d.Tag, d.Reserved)
 	}
 	o.updateBudget()
 	o.mu.Unlock()

@@ -201,3 +201,32 @@ func TestConnectionChanges(t *testing.T) {
 		require.ErrorIs(t, err, connector.ErrClosed)
 	})
 }
+
+func TestConnectionIDsOfAnEarlierServerAreUnknown(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		earlier, address := startServer(t, brokertest.NewLog())
+		dial(t, address, "1.2").wantSilence() // advances the clock
+		id := earlier.Connections("")[0].ID
+		later, address := startServer(t, brokertest.NewLog())
+		dial(t, address, "1.2")
+		require.ErrorIs(t, later.Disconnect(id, 0), connector.ErrNoClient)
+		require.Less(t, later.Connections("")[0].ID, uint64(1<<53))
+	})
+}
+
+func TestShovelHasLimitedUnacknowledgedBytes(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, address := startServer(t, brokertest.NewLog())
+		body := strings.Repeat("x", 8<<20)
+		dial(t, address, "1.2").publish("q", body, body, body, "small", "last")
+		shovel := dial(t, address, "1.2", "baton-shovel:true")
+		shovel.subscribe("q", "client-individual", "activemq.prefetchSize:128")
+		first, second := shovel.want("MESSAGE"), shovel.want("MESSAGE")
+		shovel.wantSilence()
+		shovel.ack(second)
+		shovel.want("MESSAGE")
+		shovel.wantSilence()
+		shovel.ack(first)
+		shovel.wantBodies("small", "last")
+	})
+}

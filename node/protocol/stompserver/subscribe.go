@@ -57,6 +57,10 @@ func (c *conn) checkNewSubscription(id string) error {
 	return nil
 }
 
+// shovelWindow is the size in bytes of the unacknowledged messages at which the deliveries to a shovel pause. A shovel keeps
+// them in memory, and cannot stop reading while it waits for receipts. The window holds two of its batches.
+const shovelWindow = 16 << 20
+
 // addConsumer subscribes a new consumer for a SUBSCRIBE frame and adds it to the connection. The caller
 // starts its deliveries.
 func (c *conn) addConsumer(f *stomp.Frame, id string, options broker.SubscribeOptions) (co *consumer, err error) {
@@ -72,6 +76,10 @@ func (c *conn) addConsumer(f *stomp.Frame, id string, options broker.SubscribeOp
 	acksByMessageID := co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse
 	if acksByMessageID {
 		co.deliveries = &c.deliveries
+	}
+
+	if c.shovel && options.Mode == broker.Individual && !options.Browse {
+		co.LimitUnacked(shovelWindow)
 	}
 
 	options.Data = &co.Consumer
@@ -270,6 +278,7 @@ func (c *conn) settleUnrecorded(f *stomp.Frame, tx string) error {
 
 // settleDelivery applies an ACK or NACK frame to a delivery of a subscription.
 func (c *conn) settleDelivery(f *stomp.Frame, sub *broker.Subscription, ref broker.Ref, tx string) error {
+	c.Settled(sub, ref.Tag)
 	receipt := f.Get("receipt")
 	if f.Command == stomp.CmdNack {
 		return c.nack(sub, ref, tx, receipt)
