@@ -91,10 +91,9 @@ func renderResolved(t style.Theme, label string, w int) []string {
 	return box.Render(t, []string{"The problem is no longer reported. Press esc to go back."}, w, 3)
 }
 
-// commandLines draws a shell command in lines of w cells. It also breaks the words that are longer than a line.
+// commandLines draws a shell command in lines of w cells. It keeps all white space, which can be part of a name.
 func commandLines(t style.Theme, command string, w int) []string {
-	wrapped := strings.Join(textfmt.Wrap("$ "+command, w), "\n")
-	lines := strings.Split(ansi.Hardwrap(wrapped, w, true), "\n") // keeps leading spaces
+	lines := strings.Split(ansi.Hardwrap("$ "+command, w, true), "\n") // keeps leading spaces
 	for i := range lines {
 		lines[i] = t.Paint(style.Strong, lines[i])
 	}
