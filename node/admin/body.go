@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/broker"
 	"baton/node/broker/deliverytime"
 )
 
@@ -98,12 +99,30 @@ func describeJSONType(t reflect.Type) string {
 // cannot distinguish the start of 1970 from an absent field.
 type publishRequest struct {
 	adminapi.Publish
-	Expires *string `json:"expires"`
+	Expires *string    `json:"expires"`
+	Headers headerList `json:"headers"`
+}
+
+var errTooManyHeaders = errors.New("the message has too many headers")
+
+// A headerList refuses an oversized list before it allocates memory for it. A decoded header can need ten times
+// the size of its JSON.
+type headerList []adminapi.Header
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (l *headerList) UnmarshalJSON(list []byte) error {
+	var elements []struct{}             // needs no memory
+	_ = json.Unmarshal(list, &elements) // the second pass reports the errors
+	if len(elements) > broker.HeadersMax {
+		return fmt.Errorf("%w (%d, limit %d); put the data into the body", errTooManyHeaders, len(elements), broker.HeadersMax)
+	}
+	return decodeStrictJSON(bytes.NewReader(list), (*[]adminapi.Header)(l))
 }
 
 // message returns the message of the request. It refuses the fields that would have no effect.
 func (r publishRequest) message() (adminapi.Publish, error) {
 	m := r.Publish
+	m.Headers = r.Headers
 	if m.Text != "" && len(m.Binary) > 0 {
 		return m, errors.New("set either body or body_base64, not both")
 	}
