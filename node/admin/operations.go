@@ -237,6 +237,8 @@ func writeBodyError(w http.ResponseWriter, err error) {
 	case errors.As(err, &large):
 		text := fmt.Sprintf("the request body exceeds the limit of %d bytes", large.Limit)
 		writeError(w, http.StatusRequestEntityTooLarge, adminapi.CodeTooLarge, text)
+	case errors.Is(err, errTooManyHeaders):
+		writeError(w, http.StatusRequestEntityTooLarge, adminapi.CodeTooLarge, err.Error())
 	case errors.Is(err, errBufferMemory):
 		writeBusy(w, err)
 	case errors.Is(err, encoding.ErrInvalidUTF8):
