@@ -247,3 +247,27 @@ func TestConsoleShowsTheErrorOfAnExitedNode(t *testing.T) {
 	settle(t, m, "!", "enter")
 	require.Contains(t, m.View(), "exited with an error: "+message)
 }
+
+func TestRemedyPaneKeepsTheSpacesOfACommand(t *testing.T) {
+	for _, name := range []string{"late  orders", "a\u3000b"} {
+		m := startModel(Config{Theme: plain()}, withSymptoms(adminapi.Symptom{Kind: string(health.QueuePaused), Name: name}), 80, 24)
+		press(m, "!", "enter")
+		require.Contains(t, m.View(), "$ baton queue resume '"+name+"'")
+	}
+}
+
+func TestRemedyOmitsAdviceThatIsInForce(t *testing.T) {
+	remedy := func(kind health.Kind, setting string, inForce ...string) string {
+		symptom := adminapi.Symptom{Kind: string(kind), Name: setting, Setting: setting, Operation: string(health.Sends), InForce: inForce}
+		return withSymptoms(symptom).Problems[0].Remedy
+	}
+	for _, kind := range []health.Kind{health.LimitNear, health.ClientsRefused} {
+		require.Contains(t, remedy(kind, health.SettingQueues), "Set inactive-timeout")
+		require.Contains(t, remedy(kind, health.SettingQueues), "baton queue delete --pattern")
+		require.NotContains(t, remedy(kind, health.SettingQueues, health.KeyInactiveTimeout), "Set inactive-timeout")
+		require.Contains(t, remedy(kind, health.SettingQueues, health.KeyInactiveTimeout), "add expiry")
+		require.NotContains(t, remedy(kind, health.SettingQueues, health.KeyInactiveTimeout, health.KeyExpiry), "expiry")
+		require.NotContains(t, remedy(kind, health.SettingDurables, health.KeyOfflineTimeout), "Set offline-timeout")
+		require.Contains(t, remedy(kind, health.SettingConsumers), "baton client disconnect --user")
+	}
+}

@@ -43,6 +43,8 @@ type Symptom struct {
 	Host      string `json:"host,omitempty"`      // host that has connection churn
 	Operation string `json:"operation,omitempty"` // what was refused; a health.Operation
 	Setting   string `json:"setting,omitempty"`   // setting that caused the refusals
+	// InForce lists the configured policy keys that free the objects which a limit counts.
+	InForce []string `json:"in_force,omitempty"`
 
 	Prefetch int     `json:"prefetch,omitempty"`
 	Messages uint64  `json:"messages,omitempty"` // number of affected messages, operations or connections

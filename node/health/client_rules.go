@@ -52,10 +52,10 @@ func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 	if Operation(symptom.Operation) == Connections {
 		p.Severity = Critical
 		p.Command = command("client list")
-		p.Remedy = "Look for a client that leaks connections, or raise " + symptom.Setting + "."
+		p.Remedy = "Look for a client that leaks connections. " + disconnectAdvice + "If all are needed, raise " + symptom.Setting + "."
 	}
 	if refusedByCount(symptom) {
-		p.Remedy = countLimits[symptom.Setting].remedy
+		p.Remedy = countLimits[symptom.Setting].remedy(symptom.InForce)
 		p.Command = command(countLimits[symptom.Setting].verb)
 	}
 	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(symptom.Rate), prefixed(" from ", symptom.Client), why))

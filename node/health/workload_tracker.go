@@ -30,6 +30,9 @@ const (
 
 // Workload is a sample of the leader's destinations, transactions and clients.
 type Workload struct {
+	// Cleanup lists the configured policy keys that free the objects of a limit, by [Count.Setting].
+	Cleanup map[string][]string
+
 	Queues   []adminapi.Queue
 	Prepared []adminapi.Transaction
 	Losses   []Loss
