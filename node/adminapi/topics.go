@@ -29,6 +29,10 @@ type Topic struct {
 	Durable     int    `json:"durable"`     // durable subscriptions and virtual topic queues, connected or not
 	Backlog     uint64 `json:"backlog"`     // messages that the subscriptions have not acknowledged
 
+	// Uncounted is true if the topic has no counters of its own while [OtherTopics] has messages. Its totals
+	// and rates are then unknown.
+	Uncounted bool `json:"uncounted,omitempty"`
+
 	Published uint64  `json:"published"` // confirmed sends, including those that had no subscriber
 	Delivered uint64  `json:"delivered"` // deliveries to subscribers, excluding consumers of virtual topic queues
 	InRate    float64 `json:"in_rate"`   // recent publish rate, per second

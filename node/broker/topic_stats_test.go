@@ -129,3 +129,28 @@ func TestTopicStatisticsAreBounded(t *testing.T) {
 		require.EqualValues(t, 1, topicNamed(t, b, "new").Published, "idle topics are forgotten")
 	})
 }
+
+func TestEndedTopicsMakeRoomForCounters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		c := attach(t, b)
+		c.subscribeTo(t, "/topic/quiet", 10)
+		c.post(t, "/topic/quiet", "x", "")
+		sessions := attach(t, b)
+		sessions.subscribeTo(t, "/topic/session.*", 1)
+		for i := range topicstats.SubscribedMax {
+			c.post(t, fmt.Sprint("/topic/session.", i), "x", "")
+		}
+		c.subscribeTo(t, "/topic/prices", 10)
+		c.post(t, "/topic/prices", "x", "")
+		b.Admin().TrimTopicCounters()
+		require.True(t, topicNamed(t, b, "prices").Uncounted, "all topics with counters have a subscriber")
+
+		sessions.sess.Close(false)
+		b.Admin().TrimTopicCounters()
+		c.post(t, "/topic/prices", "x", "")
+		require.False(t, topicNamed(t, b, "prices").Uncounted)
+		require.EqualValues(t, 1, topicNamed(t, b, "prices").Published)
+		require.EqualValues(t, 1, topicNamed(t, b, "quiet").Published)
+	})
+}

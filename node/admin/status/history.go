@@ -67,7 +67,9 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 			continue
 		}
 
+		b.Admin().TrimTopicCounters()
 		workload := b.Admin().Workload()
+		workload.Cleanup = b.Admin().CleanupKeys()
 		workload.Queues = cache.readQueues(&c.cfg, b)
 		workload.Clients = server.Symptoms()
 		workload.Counts = append(b.Counts(), server.ConnectionCount())

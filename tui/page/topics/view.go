@@ -103,7 +103,7 @@ func (m *model) renderTable(w, h int) []string {
 func (m *model) topicRow(topic adminapi.Topic) []string {
 	t := m.ctx.Theme
 	figure := func(n float64) string {
-		if topic.Wildcard { // messages are counted under their own topics
+		if topic.Wildcard || topic.Uncounted { // the messages are counted in other rows
 			return "-"
 		}
 		return component.Short(n)

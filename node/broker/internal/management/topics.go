@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
@@ -18,6 +19,29 @@ func (a *Admin) TopicCounters(f func(name string, published, delivered uint64)) 
 	for _, c := range a.features.TopicStats.Totals() {
 		f(c.Name, c.Published, c.Delivered)
 	}
+}
+
+// TrimTopicCounters frees the counters of topics whose subscriptions have ended, if the counters are scarce. Call it
+// periodically.
+func (a *Admin) TrimTopicCounters() {
+	durables := sync.OnceValue(func() *destination.Tree[bool] {
+		var topics destination.Tree[bool]
+		for _, durable := range a.DurableSubscriptions() {
+			for topic := range strings.SplitSeq(durable.Destination, ",") {
+				topics.Add(strings.TrimPrefix(topic, destination.TopicPrefix), true)
+			}
+		}
+		return &topics
+	})
+	a.features.TopicStats.MakeRoom(func(topic string) bool {
+		if a.topics.HasSubscriber(topic) {
+			return true
+		}
+		for range durables().PatternsMatching(topic) {
+			return true
+		}
+		return false
+	})
 }
 
 // topicRows collects the result of [Admin.Topics].
@@ -61,6 +85,12 @@ func (a *Admin) Topics() []adminapi.Topic {
 	}
 	a.addSubscriberRows(rows)
 	a.addDurableRows(rows)
+	if rows[adminapi.OtherTopics] != nil {
+		for name, row := range rows {
+			hasCounters := row.Published+row.Delivered+row.Dropped > 0
+			row.Uncounted = !hasCounters && !row.Wildcard && name != adminapi.TemporaryTopics
+		}
+	}
 
 	return rows.listWithWildcardTotals()
 }
