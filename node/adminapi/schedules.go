@@ -54,10 +54,39 @@ func (s Schedule) Recurrence() string {
 }
 
 // SchedulePage is a page of scheduled messages, sorted by next delivery. Next is the cursor of the
-// next page, or empty on the last page.
+// next page, or empty on the last page. A page that is not the last can be empty.
 type SchedulePage struct {
 	Schedules []Schedule `json:"schedules"`
 	Next      string     `json:"next,omitempty"`
+	// Totals counts the messages of all pages. Only the first of several pages has it.
+	Totals *ScheduleTotals `json:"totals,omitempty"`
+}
+
+// ScheduleTotals counts scheduled messages by destination.
+type ScheduleTotals struct {
+	Destinations []ScheduleTotal `json:"destinations"` // sorted by next delivery
+	// Incomplete is true if messages are missing from the counts. A new leader may still be reading
+	// them, or there are too many.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// ScheduleTotal counts scheduled messages that have the same [Schedule.Destination].
+type ScheduleTotal struct {
+	Destination string    `json:"destination"`
+	Count       uint64    `json:"count"`
+	Next        UnixMilli `json:"next"` // time of the earliest delivery
+}
+
+// Counts returns the totals of a listing whose first page is p. A destination can appear more than once.
+func (p SchedulePage) Counts() ScheduleTotals {
+	if p.Totals != nil {
+		return *p.Totals
+	}
+	totals := ScheduleTotals{Incomplete: p.Next != ""}
+	for _, s := range p.Schedules {
+		totals.Destinations = append(totals.Destinations, ScheduleTotal{s.Destination, 1, s.Next})
+	}
+	return totals
 }
 
 // ListSchedules selects a page of scheduled messages.

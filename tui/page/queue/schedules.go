@@ -138,6 +138,9 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	if d.queue != "" {
 		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, a.W/2, t.Glyphs.Ellipsis)
 	}
+	if len(d.page.Schedules) == 0 && d.page.Next != "" {
+		return renderPlaceholder(a, box, d.loading, d.err, "the leader is still reading the scheduled messages; press r to retry")
+	}
 	if d.err != nil || len(d.page.Schedules) == 0 {
 		return renderPlaceholder(a, box, d.loading, d.err, "no scheduled messages")
 	}

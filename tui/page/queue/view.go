@@ -151,15 +151,22 @@ func (v view) pausedText(q *data.QueueRow) string {
 
 // scheduledText returns the queue's number of scheduled messages and the next delivery time.
 func (v view) scheduledText() string {
-	n := len(v.schedules.Schedules)
-	if n == 0 {
+	totals := v.schedules.Counts()
+	if len(totals.Destinations) == 0 {
+		if totals.Incomplete {
+			return v.t.Paint(style.Dim, "   scheduled: not counted yet")
+		}
 		return ""
 	}
+	var n uint64
+	for _, total := range totals.Destinations {
+		n += total.Count
+	}
 	count := fmt.Sprint(n)
-	if v.schedules.Next != "" {
+	if totals.Incomplete {
 		count += " or more"
 	}
-	next := v.schedules.Schedules[0].Next.Time().In(v.s.At.Location())
+	next := totals.Destinations[0].Next.Time().In(v.s.At.Location())
 	text := fmt.Sprintf("   scheduled %s, next %s", count, component.FormatTime(v.s.At, next))
 	return v.t.Paint(style.Accent, text) + v.t.Paint(style.Dim, "  T list")
 }

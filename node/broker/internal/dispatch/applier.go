@@ -13,6 +13,7 @@ import (
 func (h *Hub) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
+		h.Scheduler.NoteStored(seq, &e.Message)
 		h.Scheduler.NoteScheduled(e.Message.Deadline)
 		return
 	case destination.Prepared:
@@ -35,6 +36,7 @@ func (h *Hub) Enqueued(name string, seq record.Sequence, at record.Position, siz
 // Applied starts the dispatch of the queues that have new messages, and lets waiting senders use freed space.
 func (h *Hub) Applied() {
 	h.Admission.NoteChange()
+	h.Scheduler.NoteApplied()
 	for _, d := range h.awakened {
 		d.mu.Lock()
 		d.running = h.Term.Go(d.runDispatch)
@@ -46,6 +48,9 @@ func (h *Hub) Applied() {
 
 // Acked removes messages from their queue. It ignores unknown sequences.
 func (h *Hub) Acked(name string, seqs []record.Sequence) {
+	if name == destination.Schedule {
+		h.Scheduler.NoteRemoved(seqs)
+	}
 	if !destination.Consumable(name) {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"baton/node/adminapi"
+	"baton/node/broker/deliverytime"
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/access"
 	"baton/node/broker/internal/scheduler"
@@ -64,13 +65,23 @@ func (a *Admin) scheduledBacklog(
 	user *access.Identity, selects func(to []destination.Destination) bool,
 ) (backlog []adminapi.Backlog, err error) {
 	scheduled := map[string]uint64{}
-	err = a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
+	count := func(x scheduler.Scheduled, n uint64) {
 		to, _ := destination.Parse(x.Plan.To)
 		if selects(to) && x.VisibleTo(user) {
-			scheduled[x.Plan.To]++
+			scheduled[x.Plan.To] += n
 		}
-		return true
-	})
+	}
+	totals, complete, err := a.features.Scheduler.Totals(a.term.Context(), scheduler.Reach{})
+	if complete {
+		for _, t := range totals {
+			count(scheduler.Scheduled{Plan: deliverytime.Plan{To: t.To}}, t.Count)
+		}
+	} else if err == nil {
+		err = a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
+			count(x, 1)
+			return true
+		})
+	}
 	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
 		backlog = append(backlog, adminapi.Backlog{
 			Place:    "the schedule for " + to,

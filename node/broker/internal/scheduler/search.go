@@ -1,0 +1,123 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// Totals counts the selected scheduled messages by their destinations, in no particular order. The counts are lower
+// bounds if complete is false. That happens if ctx ends while a new leader reads the messages, or if there are too many.
+// Errors: ErrClosed, and errors from the index and the log.
+func (sc *Scheduler) Totals(ctx context.Context, r Reach) (list []Total, complete bool, err error) {
+	if err := sc.awaitCatalog(ctx); err != nil && !errors.Is(err, ctx.Err()) {
+		return nil, false, err
+	}
+	sc.catalog.mu.Lock()
+	defer sc.catalog.mu.Unlock()
+	return sc.catalog.totals(r), sc.catalog.isComplete(), nil
+}
+
+// ForEachIn is like [Scheduler.ForEach] for the selected messages. It reads no other messages, unless there are too many for
+// the catalog. ctx limits only the wait while a new leader reads the messages. Errors: ErrClosed, and errors from ctx,
+// the index and the log.
+func (sc *Scheduler) ForEachIn(ctx context.Context, r Reach, after index.Due, f func(index.Due, Scheduled) bool) error {
+	if r.Queue == "" {
+		return sc.ForEach(after, f)
+	}
+	const batch = 1024 // each batch needs one pass over the catalog
+	for {
+		if err := sc.awaitCatalog(ctx); err != nil {
+			return err
+		}
+		keys, complete := sc.earliestKeys(r, dueKey{after.Deadline, after.Sequence}, batch)
+		if !complete {
+			return sc.ForEach(after, func(d index.Due, s Scheduled) bool { return !r.selects(s.Plan.To) || f(d, s) })
+		}
+		if len(keys) == 0 {
+			return nil
+		}
+		info, _ := sc.term.Store().Index().Queue(destination.Schedule)
+		for _, key := range keys {
+			after = index.Due{Queue: info.Name, QueueID: info.ID, Entry: index.Entry{Sequence: key.seq, Deadline: key.due}}
+			m, err := sc.readScheduled(key.seq)
+			if err != nil {
+				return err
+			}
+			if m != nil && !f(after, sc.newScheduled(m)) {
+				return nil
+			}
+		}
+	}
+}
+
+// earliestKeys calls catalog.earliest if the catalog is complete.
+func (sc *Scheduler) earliestKeys(r Reach, after dueKey, n int) (keys []dueKey, complete bool) {
+	sc.catalog.mu.Lock()
+	defer sc.catalog.mu.Unlock()
+	if !sc.catalog.isComplete() {
+		return nil, false
+	}
+	return sc.catalog.earliest(r, after, n), true
+}
+
+// readScheduled returns a scheduled message, or nil if it is gone.
+func (sc *Scheduler) readScheduled(seq record.Sequence) (*record.Message, error) {
+	found, err := sc.term.Store().Lookup(destination.Schedule, []record.Sequence{seq})
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	e, gone, err := sc.term.Store().Read(destination.Schedule, seq, found[0].Position)
+	if err != nil || gone {
+		return nil, err
+	}
+	return &e.Message, nil
+}
+
+// findAll is like findScheduled from the first message. For a filter with an ID or a queue, it reads only the messages
+// that the catalog selects or lacks.
+func (sc *Scheduler) findAll(ctx context.Context, filter scheduleFilter) (found []record.Sequence, next record.Sequence, err error) {
+	if filter.ID == "" && filter.Queue == "" {
+		return sc.findScheduled(filter, 0)
+	}
+	if err := sc.awaitCatalog(ctx); err != nil {
+		return nil, 0, fmt.Errorf("cannot search the scheduled messages: %w", err)
+	}
+	sc.catalog.mu.Lock()
+	found, next = sc.catalog.find(filter.Filter), sc.catalog.next
+	sc.catalog.mu.Unlock()
+	if filter.ID != "" || filter.by != nil {
+		if found, err = sc.keepMatches(filter, found); err != nil {
+			return nil, 0, err
+		}
+	}
+	rest, next, err := sc.findScheduled(filter, next)
+	return append(found, rest...), next, err
+}
+
+// keepMatches returns those of the candidates that are stored and match the filter. It reuses their memory.
+func (sc *Scheduler) keepMatches(filter scheduleFilter, candidates []record.Sequence) ([]record.Sequence, error) {
+	stored, err := sc.term.Store().Lookup(destination.Schedule, candidates)
+	if err != nil {
+		return nil, err
+	}
+	found := candidates[:0]
+	for _, e := range stored {
+		matches, err := sc.matchesFilter(filter, e)
+		if err != nil {
+			return nil, err
+		}
+		if matches {
+			found = append(found, e.Sequence)
+		}
+	}
+	return found, nil
+}
+
+func (f Filter) reach() Reach { return Reach{Queue: f.Queue, Alone: true} }
+
+func (f Filter) includesDue(due int64) bool { return due >= f.From && (f.Until == 0 || due <= f.Until) }
