@@ -73,17 +73,10 @@ func (a *Admin) checkPurgedDeletion(ctx context.Context, name string) error {
 // checkUnscheduled returns ErrInUse if a scheduled message would recreate the queue. A preview ignores the
 // scheduled messages that have no other destination.
 func (a *Admin) checkUnscheduled(name string) error {
-	possible, err := a.features.Scheduler.MaySendTo(name)
-	if err != nil || !possible {
-		return err
-	}
 	id := ""
-	err = a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
-		toQueue, alone := s.SendsTo(name)
-		isIgnored := a.dryRun && alone
-		if toQueue && !isIgnored {
-			id = s.Message.ID
-		}
+	reach := scheduler.Reach{Queue: name, Alone: !a.dryRun, Shared: true}
+	err := a.features.Scheduler.ForEachIn(a.term.Context(), reach, index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
+		id = s.Message.ID
 		return id == "" // stop at the first match
 	})
 	if err != nil {

@@ -40,15 +40,13 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	}
 
 	var decodeErr error
-	err = a.features.Scheduler.ForEach(after, func(due index.Due, s scheduler.Scheduled) bool {
-		toQueue, _ := s.SendsTo(o.Queue)
-		if o.Queue != "" && !toQueue {
-			return true
-		}
+	ctx, cancel := context.WithTimeout(context.Background(), pageTime)
+	defer cancel()
+	err = a.features.Scheduler.ForEachIn(ctx, scheduler.Including(o.Queue), after, func(due index.Due, s scheduler.Scheduled) bool {
 		timedOut := len(page.Schedules) > 0 && a.term.Now().After(deadline)
 		full := len(page.Schedules) == o.Limit || pageBytes > browseBytes
 		if full || timedOut {
-			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
+			page.Next = formatPageToken(last)
 			return false
 		}
 
@@ -63,6 +61,12 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		pageBytes += len(s.Plan.To) + len(row.Text) + len(row.Binary)
 		return true
 	})
+	if errors.Is(err, context.DeadlineExceeded) { // a new leader is still reading the messages
+		page.Next, err = formatPageToken(last), nil
+	}
+	if err == nil && o.After == "" && page.Next != "" {
+		page.Totals, err = a.scheduleTotals(ctx, o.Queue)
+	}
 	return page, errors.Join(err, decodeErr)
 }
 

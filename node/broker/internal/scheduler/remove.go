@@ -37,13 +37,7 @@ func (sc *Scheduler) Remove(ctx context.Context, filter Filter) (removed int, er
 // the log.
 func (sc *Scheduler) Count(filter Filter) (int, error) {
 	sc.term.Store().CatchUp()
-	if filter.Queue != "" {
-		possible, err := sc.MaySendTo(filter.Queue)
-		if err != nil || !possible {
-			return 0, err
-		}
-	}
-	found, _, err := sc.findScheduled(scheduleFilter{Filter: filter}, 0)
+	found, _, err := sc.findAll(sc.term.Context(), scheduleFilter{Filter: filter})
 	return len(found), err
 }
 
@@ -53,7 +47,7 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter)
 	sc.term.Store().CatchUp()
 	// The first search runs on the caller's goroutine, so that it does not delay deliveries. Its result is
 	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
-	found, next, err := sc.findScheduled(filter, 0)
+	found, next, err := sc.findAll(ctx, filter)
 	if err != nil {
 		return 0, err
 	}
@@ -116,9 +110,7 @@ func (sc *Scheduler) findScheduled(filter scheduleFilter, from record.Sequence) 
 // matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
 // necessary.
 func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, error) {
-	tooEarly := e.Deadline < filter.From
-	tooLate := filter.Until != 0 && e.Deadline > filter.Until
-	if tooEarly || tooLate {
+	if !filter.includesDue(e.Deadline) {
 		return false, nil
 	}
 	needsContent := filter.ID != "" || filter.Queue != "" || filter.by != nil
@@ -137,11 +129,7 @@ func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, 
 	if filter.by != nil && !s.removableBy(filter.by) {
 		return false, nil
 	}
-	if filter.Queue == "" {
-		return true, nil
-	}
-	toQueue, alone := s.SendsTo(filter.Queue)
-	return toQueue && alone, nil
+	return filter.reach().selects(s.Plan.To), nil
 }
 
 // removeMatches removes the scheduled messages that findScheduled returned, and any matches added

@@ -17,7 +17,7 @@
 // misses meanwhile.
 //
 // The package owns the scans. It needs a [Router], [Queues], an [Expirer], and a [Session] per
-// connection. Its locks guard only wakeups and reports, and it calls nothing under them.
+// connection. Its locks guard wakeups, reports and the catalog, and it calls nothing under them.
 package scheduler
 
 import (
@@ -103,7 +103,7 @@ type Scheduler struct {
 	postponed            *postponements
 	polled               time.Time     // last search for ready postponements during a scan
 	stopped              chan struct{} // closed when runDeliveries returns
-	targets              targetSet
+	catalog              liveCatalog
 
 	overdue struct {
 		sync.Mutex
@@ -130,6 +130,7 @@ func New(t *term.Term, router Router, queues Queues, expirer Expirer, cfg Config
 
 // Start starts the two scans.
 func (sc *Scheduler) Start() {
+	sc.startCatalog()
 	sc.term.Go(sc.runExpiries)
 	sc.term.Go(sc.runDeliveries)
 }
@@ -279,13 +280,6 @@ func (sc *Scheduler) newScheduled(m *record.Message) Scheduled {
 // Skipped returns the number of occurrences that the message has missed so far.
 func (s *Scheduled) Skipped(now time.Time) int64 {
 	return s.Plan.Skipped + s.Plan.Missed(time.UnixMilli(s.Next), now)
-}
-
-// SendsTo reports whether the message goes to the queue, and whether it has only one destination.
-func (s *Scheduled) SendsTo(queue string) (toQueue, alone bool) {
-	to, err := destination.Parse(s.Plan.To)
-	toQueue = err == nil && slices.Contains(to, destination.QueueNamed(queue))
-	return toQueue, len(to) == 1
 }
 
 // ForEach calls f for each scheduled message beyond the given scan position, in due order, until f
