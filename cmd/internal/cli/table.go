@@ -22,8 +22,8 @@ func Row(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// Quote returns a name from a client in double quotes. Unlike %q, it keeps joiners.
-func Quote(name string) string { return `"` + escape.Name(name) + `"` }
+// Quote returns a name from a client in quotes, as an argument for a shell. Unlike %q, it keeps joiners.
+func Quote(name string) string { return escape.Quote(escape.Argument(name)) }
 
 // minNameWidth is the minimum width of a shortened first column.
 const minNameWidth = 16

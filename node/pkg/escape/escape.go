@@ -116,7 +116,7 @@ func Name(s string) string {
 		c := s[i]
 		_, sequenceLength := decodeSequence(s[i:])
 		hasShortEscape := c == '\t' || c == '\n' || c == '\r'
-		if sequenceLength > 0 || hasShortEscape {
+		if sequenceLength > 0 || hasShortEscape || (i == 0 && decodeFirst(s) != "") {
 			fmt.Fprintf(&b, `\x%02x`, c)
 		} else {
 			b.WriteByte(c)
@@ -125,12 +125,16 @@ func Name(s string) string {
 	return Text(b.String())
 }
 
-// ParseName reverses [Name]. Other backslashes, as in CORP\tom, are ordinary characters.
+// ParseName reverses [Name] and [Argument]. Other backslashes, as in CORP\tom, are ordinary characters.
 func ParseName(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s
 	}
 	var b strings.Builder
+	if first := decodeFirst(s); first != "" {
+		b.WriteString(first)
+		s = s[len(`\x00`):]
+	}
 	for s != "" {
 		text, n := decodeSequence(s)
 		if n == 0 {
