@@ -23,13 +23,7 @@ func Display(text string) string {
 
 // Quote is like [Display], but always returns the text in quotes. They are double quotes, unless a shell would then
 // change the text.
-func Quote(text string) string {
-	text = EscapeInput(text)
-	if strings.ContainsAny(text, "\"$`!") || strings.Contains(text+`\`, `\\`) {
-		return escape.ShellQuote(text)
-	}
-	return `"` + text + `"`
-}
+func Quote(text string) string { return escape.Quote(EscapeInput(text)) }
 
 // DisplayQueue is like [Display] for the name of a queue or the [Label] of a durable subscription.
 func DisplayQueue(name string) string { return Display(FormatQueue(name)) }
