@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
@@ -52,6 +53,9 @@ do not change the exit code.`,
 			for i, conn := range list {
 				risks := append([]adminapi.Risk{}, conn.Risks()...) // never nil, so that JSON shows an array
 				rows[i] = clientRow{Connection: conn, Risks: risks}
+				if cli.WantsJSON(cmd) {
+					escapeConnection(&rows[i].Connection)
+				}
 			}
 			return cli.PrintList(cmd, rows, func(w io.Writer, _ []clientRow) error { return printClients(w, list, admin.Now()) })
 		}),
@@ -66,6 +70,12 @@ do not change the exit code.`,
 type clientRow struct {
 	adminapi.Connection
 	Risks []adminapi.Risk `json:"risks"`
+}
+
+// escapeConnection converts the names of a connection to arguments, for JSON output. It modifies its lists.
+func escapeConnection(c *adminapi.Connection) {
+	c.ClientID, c.Name, c.Login = escape.Argument(c.ClientID), escape.Argument(c.Name), escape.Argument(c.Login)
+	escapeDestinations(c)
 }
 
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.
@@ -97,7 +107,7 @@ func formatClientRow(c adminapi.Connection, now time.Time) string {
 	connected := max(now.Sub(c.Since), 0).Round(time.Second)
 	subscriptions := "-"
 	if len(c.Consumers) > 0 {
-		subscriptions = quoteOrDash(c.Consumers[0].Destination)
+		subscriptions = destination.Quote(c.Consumers[0].Destination)
 	}
 	if c.Subscriptions > 1 {
 		subscriptions += fmt.Sprintf(" and %d more", c.Subscriptions-1)
@@ -134,27 +144,46 @@ func printRisks(out io.Writer, list []adminapi.Connection) error {
 func disconnectCommand() *cobra.Command {
 	var operator cli.OperatorFlags
 	var keepOut time.Duration
+	var user, host string
 	c := &cobra.Command{
-		Use:   "disconnect CLIENT",
-		Short: "Close a client's connection",
+		Use:   "disconnect [CLIENT]",
+		Short: "Close a client's connection, or all connections of a user or host",
 		Long: `Close a client's connection. CLIENT is a client ID, or a connection number from
 baton client list. The client's unacknowledged messages are redelivered at once.
+
+Instead of CLIENT, --user and --host select all matching connections. With both
+flags, a connection must match both. If the command closes only a part, it names
+the rest and exits with 1.
 
 Most clients reconnect automatically. --keep-out blocks reconnection for a time.
 The client is recognized by its client ID, or else by its login, name and host.
 A failover ends the block.`,
-		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
+		Example: "  baton client disconnect billing-7 --keep-out 1m\n" +
+			"  baton client disconnect --user billing --host 10.0.0.7 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
 				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", keepOut, adminapi.MaxBlockDuration)
+			}
+			filter, err := parseConnectionFilter(user, host)
+			if err != nil {
+				return err
+			}
+			hasFilter := filter != connectionFilter{}
+			if hasFilter == (len(args) > 0) {
+				return cli.UsageError("select the connections either with CLIENT, or with --user and --host (see: baton client list)")
 			}
 			admin, err := operator.Leader(cmd.Context())
 			if err != nil {
 				return err
 			}
+			if hasFilter {
+				return disconnectMatching(cmd, admin, filter, keepOut)
+			}
 			return disconnectClient(cmd, admin, args[0], keepOut)
 		},
 	}
+	c.Flags().StringVar(&user, "user", "", "close all connections of the user with this `name`")
+	c.Flags().StringVar(&host, "host", "", "close all connections from this IP `address`")
 	c.Flags().DurationVar(&keepOut, "keep-out", 0, "block reconnects for this long; 0 means no block")
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
@@ -174,10 +203,7 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 		return err
 	}
 
-	name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Remote)
-	if conn.DisplayName() != "" {
-		name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
-	}
+	name := describeConnection(conn)
 	describe := func() (cli.Effect, error) {
 		return cli.Effectf("This disconnects %s and redelivers %s.",
 			name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
@@ -192,11 +218,20 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 	}
 	result := map[string]any{
 		"id":           conn.ID,
-		"client_id":    conn.ClientID,
+		"client_id":    escape.Argument(conn.ClientID),
 		"remote":       conn.Remote,
 		"disconnected": true,
 	}
 	return cli.Printf(cmd, result, "%s disconnected\n", name)
+}
+
+// describeConnection names a connection in a sentence.
+func describeConnection(c adminapi.Connection) string {
+	text := fmt.Sprintf("connection %d from %s", c.ID, c.Remote)
+	if c.DisplayName() == "" {
+		return text
+	}
+	return fmt.Sprintf("client %s (%s)", cli.Quote(c.DisplayName()), text)
 }
 
 // findConnection looks up a connection by number, then by client ID, and then by display name. The

@@ -1,0 +1,166 @@
+package queuecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
+)
+
+// A connectionFilter selects the connections that match all its fields that are set.
+type connectionFilter struct {
+	user string
+	host netip.Addr
+}
+
+// parseConnectionFilter parses the values of --user and --host. An empty value stands for an absent flag.
+func parseConnectionFilter(user, host string) (connectionFilter, error) {
+	filter := connectionFilter{user: escape.ParseName(user)}
+	if host == "" {
+		return filter, nil
+	}
+	address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
+	if err != nil {
+		return filter, cli.UsageError("--host is %q: specify one IP address from baton client list, without the port", host)
+	}
+	filter.host = address.Unmap()
+	return filter, nil
+}
+
+func (f connectionFilter) matches(c adminapi.Connection) bool {
+	remote, _ := netip.ParseAddrPort(c.Remote) // an invalid address matches no host
+	return (f.user == "" || c.Login == f.user) && (!f.host.IsValid() || remote.Addr().Unmap() == f.host)
+}
+
+// String returns a phrase that continues "the connections", with a leading space.
+func (f connectionFilter) String() (text string) {
+	if f.user != "" {
+		text = " of user " + cli.Quote(f.user)
+	}
+	if f.host.IsValid() {
+		text += " from " + f.host.String()
+	}
+	return text
+}
+
+// find returns the matching connections. It fails if there are none.
+func (f connectionFilter) find(ctx context.Context, admin *adminapi.Client) ([]adminapi.Connection, error) {
+	list, err := admin.Connections(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	list = slices.DeleteFunc(list, func(c adminapi.Connection) bool { return !f.matches(c) })
+	if len(list) == 0 {
+		return nil, cli.NotFound("there is no connection%s (see: baton client list)", f)
+	}
+	return list, nil
+}
+
+// A connectionRef is the JSON form of a connection in the output of "client disconnect".
+type connectionRef struct {
+	ID       uint64 `json:"id"`
+	ClientID string `json:"client_id"`
+	Remote   string `json:"remote"`
+}
+
+func connectionRefs(list []adminapi.Connection) []connectionRef {
+	refs := make([]connectionRef, len(list))
+	for i, c := range list {
+		refs[i] = connectionRef{c.ID, escape.Argument(c.ClientID), c.Remote}
+	}
+	return refs
+}
+
+// listConnections returns one indented line for each connection, each after a line break.
+func listConnections(list []adminapi.Connection) string {
+	var text strings.Builder
+	for _, c := range list {
+		text.WriteString("\n  " + describeConnection(c))
+	}
+	return text.String()
+}
+
+// describeDisconnect returns the effect of closing connections. Its text names the first ones.
+func describeDisconnect(filter connectionFilter, list []adminapi.Connection) cli.Effect {
+	const shownMax = 10
+	unacked := 0
+	for _, c := range list {
+		unacked += c.Unacked
+	}
+	effect := cli.Effectf("This closes %s%s and redelivers %s:%s", textfmt.Count(len(list), "connection"), filter,
+		textfmt.Count(unacked, "unacknowledged message"), listConnections(list[:min(len(list), shownMax)]))
+	if len(list) > shownMax {
+		effect.Text += fmt.Sprintf("\n  and %d more", len(list)-shownMax)
+	}
+	effect.Details = connectionRefs(list)
+	return effect.WithMessageCount(uint64(unacked))
+}
+
+// disconnectMatching closes the connections that match the filter after the confirmation, and blocks their clients for
+// keepOut. It stops at the first failure, and then names the connections that may remain.
+func disconnectMatching(cmd *cobra.Command, admin *adminapi.Client, filter connectionFilter, keepOut time.Duration) error {
+	proceed, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		list, err := filter.find(cmd.Context(), admin)
+		return describeDisconnect(filter, list), err
+	})
+	if !proceed {
+		return err
+	}
+	rest, err := filter.find(cmd.Context(), admin)
+	if err != nil {
+		return err
+	}
+
+	var closed, ended []adminapi.Connection
+	for ; len(rest) > 0; rest = rest[1:] {
+		err = admin.Disconnect(cmd.Context(), rest[0].ID, keepOut)
+		if adminapi.CodeOf(err) == adminapi.CodeNotFound {
+			ended, err = append(ended, rest[0]), nil
+			continue
+		}
+		if err != nil {
+			break
+		}
+		closed = append(closed, rest[0])
+	}
+	if len(closed) == 0 && errors.Is(err, adminapi.ErrDenied) {
+		return err
+	}
+
+	switch {
+	case err != nil:
+		err = fmt.Errorf("the disconnection of %s is unconfirmed: %w; "+
+			"after a failover their clients can reconnect, so repeat the command", textfmt.Count(len(rest), "connection"), err)
+	case keepOut > 0 && len(ended) > 0:
+		err = fmt.Errorf("%s had already ended, so their clients may not be blocked; repeat the command if they reconnect",
+			textfmt.Count(len(ended), "connection"))
+	}
+	return printDisconnected(cmd, closed, ended, rest, err)
+}
+
+// printDisconnected prints the result of disconnectMatching. It returns the failure, with the exit code of a partial result.
+func printDisconnected(cmd *cobra.Command, closed, ended, rest []adminapi.Connection, failure error) error {
+	result := map[string]any{"closed": connectionRefs(closed), "ended": connectionRefs(ended), "remaining": connectionRefs(rest)}
+	text := textfmt.Count(len(closed), "connection") + " closed"
+	if len(ended) > 0 {
+		text += "\nAlready ended:" + listConnections(ended)
+	}
+	if len(rest) > 0 {
+		text += "\nUnconfirmed:" + listConnections(rest)
+	}
+	if failure != nil {
+		failure = cli.Exit(cli.ExitFailure, failure)
+		result["error"], result["code"] = failure.Error(), cli.ErrorCode(cmd, failure)
+	}
+	return errors.Join(failure, cli.Printf(cmd, result, "%s\n", text))
+}
