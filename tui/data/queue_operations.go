@@ -170,7 +170,8 @@ func (s *Source) Schedules(ctx context.Context, request adminapi.ListSchedules) 
 	for i := range page.Schedules {
 		schedule := &page.Schedules[i]
 		schedule.Destination = destination.Display(schedule.Destination)
-		sanitizeStrings(&schedule.ID, &schedule.Cron, &schedule.Zone)
+		schedule.ID = escape.Argument(schedule.ID)
+		sanitizeStrings(&schedule.Cron, &schedule.Zone)
 	}
 	return page, err
 }
@@ -181,7 +182,7 @@ func (s *Source) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFi
 	if err != nil {
 		return 0, err
 	}
-	filter.Queue = escape.ParseName(filter.Queue)
+	filter.ID, filter.Queue = escape.ParseName(filter.ID), escape.ParseName(filter.Queue)
 	removed, err := c.RemoveSchedules(ctx, filter)
 	s.logQueueAction(err, "remove "+textfmt.Count(removed, "scheduled message"))
 	return removed, err

@@ -192,6 +192,9 @@ func printStatus(cmd *cobra.Command, result statusResult) error {
 		return errors.Join(result.err, printUnknownStatus(cmd, result.err))
 	}
 	addConnectionFlags(cmd, status.Problems)
+	if cli.WantsJSON(cmd) {
+		escapeProblemNames(status.Problems)
+	}
 	err := cli.Print(cmd, status, status.print)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/health"
+	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
 
@@ -78,6 +79,12 @@ func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.
 		return err
 	}
 
+	for i := range list {
+		list[i].ID = escape.Argument(list[i].ID)
+		if cli.WantsJSON(cmd) {
+			list[i].Destination = destination.EscapeInput(list[i].Destination)
+		}
+	}
 	row := func(s adminapi.Schedule) string { return scheduleRow(s, admin.Now()) }
 	err = cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY", row)
 	if err != nil {
@@ -170,7 +177,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			}
 			filter.Queue = queue
 			if len(args) > 0 {
-				filter.ID = args[0]
+				filter.ID = escape.ParseName(args[0])
 			}
 			if !filter.Valid() {
 				return cli.UsageError("select the schedules to delete: specify an ID from baton schedule list, --queue or --all")
@@ -227,12 +234,21 @@ type scheduledQueue struct {
 	now time.Time // time of the query on the leader's clock
 }
 
-// maxCountedSchedules limits the number of schedules that are fetched to annotate queues.
-const maxCountedSchedules = 10_000
+// countSchedules counts the scheduled messages of a queue, or all if queue is "". It writes a warning if the counts are
+// incomplete.
+func countSchedules(ctx context.Context, admin *adminapi.Client, queue string, warn io.Writer) ([]adminapi.ScheduleTotal, error) {
+	page, err := admin.Schedules(ctx, adminapi.ListSchedules{Queue: queue})
+	totals := page.Counts()
+	if totals.Incomplete {
+		fmt.Fprintln(warn, "warning: the counts of scheduled messages are incomplete, because the leader has not counted all of them "+
+			"(see: baton schedule list --count 0)")
+	}
+	return totals.Destinations, err
+}
 
 // withSchedules annotates queues with their scheduled messages. It also counts the schedules for
 // topics and for queues that do not exist yet. now is the time on the leader's clock.
-func withSchedules(queues []adminapi.Queue, schedules []adminapi.Schedule, now time.Time) (annotated []scheduledQueue, others int) {
+func withSchedules(queues []adminapi.Queue, schedules []adminapi.ScheduleTotal, now time.Time) (annotated []scheduledQueue, others int) {
 	indexByDestination := map[string]int{}
 	for i, q := range queues {
 		indexByDestination["/queue/"+q.Name] = i
@@ -243,14 +259,14 @@ func withSchedules(queues []adminapi.Queue, schedules []adminapi.Schedule, now t
 		for name := range strings.SplitSeq(s.Destination, ",") {
 			if i, ok := indexByDestination[name]; ok {
 				hasQueue = true
-				annotated[i].Scheduled++
+				annotated[i].Scheduled += int(s.Count)
 				if annotated[i].ScheduledNext == 0 { // the schedules are ordered by their next delivery
 					annotated[i].ScheduledNext = s.Next
 				}
 			}
 		}
 		if !hasQueue {
-			others++
+			others += int(s.Count)
 		}
 	}
 	return annotated, others

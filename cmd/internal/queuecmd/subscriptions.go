@@ -29,6 +29,11 @@ func subscriptionListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cli.WantsJSON(cmd) {
+				for i := range list {
+					escapeSubscription(&list[i])
+				}
+			}
 			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tOWNER\tSELECTOR", subscriptionRow)
 		}),
 	}
@@ -37,17 +42,32 @@ func subscriptionListCommand() *cobra.Command {
 	return c
 }
 
+// groupClient stands for the client ID of a virtual topic's consumer queues, which have none.
+const groupClient = "-"
+
+// escapeSubscription converts the names of a subscription to arguments, for JSON output.
+func escapeSubscription(s *adminapi.Subscription) {
+	if s.ClientID == "" {
+		s.ClientID, s.Name = groupClient, destination.EscapeQueue(s.Name)
+	} else {
+		s.ClientID, s.Name = escape.Argument(s.ClientID), escape.Argument(s.Name)
+	}
+	s.Owner = escape.Argument(s.Owner)
+	s.Queue = destination.EscapeQueue(s.Queue)
+	s.Destination = destination.EscapeInput(s.Destination)
+}
+
 // subscriptionRow formats one subscription as a table row. It quotes client-supplied text.
 func subscriptionRow(s adminapi.Subscription) string {
 	clientID := cli.Quote(s.ClientID)
 	name := cli.Quote(s.Name)
 	if s.ClientID == "" {
-		clientID = "-" // a virtual topic's consumer queue has no client ID
+		clientID = groupClient
 		name = destination.QuoteQueue(s.Name)
 	}
 	selector := ""
 	if s.Selector != "" {
-		selector = cli.Quote(s.Selector)
+		selector = `"` + escape.Name(s.Selector) + `"`
 	}
 	owner := cmp.Or(escape.Name(s.Owner), "-")
 	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s\t%s",
@@ -77,11 +97,11 @@ name of the queues as NAME. These queues keep their messages.`,
 				return err
 			}
 			result := map[string]any{
-				"client_id": clientID,
-				"name":      name,
+				"client_id": args[0],
+				"name":      args[1],
 				"deleted":   true,
 			}
-			return cli.Printf(cmd, result, "subscription %q of client %q deleted\n", name, clientID)
+			return cli.Printf(cmd, result, "subscription %s of client %s deleted\n", escape.Quote(args[1]), escape.Quote(args[0]))
 		}),
 	}
 	cli.AddConfirmFlags(c)
@@ -101,10 +121,10 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, clientID, 
 	}
 	for _, s := range list {
 		if s.Name == name && s.ClientID == clientID {
-			effect := cli.Effectf("This permanently deletes the subscription %q of client %q with %s.",
-				name, clientID, textfmt.Count(s.Depth, "message"))
+			effect := cli.Effectf("This permanently deletes the subscription %s of client %s with %s.",
+				cli.Quote(name), cli.Quote(clientID), textfmt.Count(s.Depth, "message"))
 			return effect.WithMessageCount(s.Depth), nil
 		}
 	}
-	return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
+	return cli.Effectf("This stops virtual topics from copying messages to the queues %s.", cli.Quote(name)), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
 
@@ -48,6 +49,9 @@ whether the other XA resources committed or rolled back, and do the same in Bato
 			if err != nil {
 				return err
 			}
+			for i := range list {
+				list[i].ID, list[i].Login = escape.Argument(list[i].ID), escape.Name(list[i].Login)
+			}
 			row := func(t adminapi.Transaction) string { return transactionRow(t, admin.Now()) }
 			return cli.PrintTable(cmd, list, "ID\tPREPARED\tAGE\tSENDS\tACKS\tLOGIN", row)
 		}),
@@ -82,7 +86,7 @@ func newResolveCommand(outcome resolution, c *cobra.Command) *cobra.Command {
 		pastTense = "rolled back"
 	}
 	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-		id := args[0]
+		id := escape.ParseName(args[0])
 		describe := func() (cli.Effect, error) {
 			if err := admin.Preview().ResolveTransaction(cmd.Context(), id, commit); err != nil {
 				return cli.Effect{}, err
@@ -92,7 +96,7 @@ func newResolveCommand(outcome resolution, c *cobra.Command) *cobra.Command {
 			if i < 0 {
 				return cli.Effect{}, cmp.Or(err, cli.NotFound("transaction %q is not prepared (see: baton transaction list)", id))
 			}
-			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, id,
+			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, args[0],
 				textfmt.Count(list[i].Sends, "send"), textfmt.Count(list[i].Acks, "acknowledgement")), nil
 		}
 		proceed, err := cli.Confirm(cmd, describe)
@@ -102,7 +106,7 @@ func newResolveCommand(outcome resolution, c *cobra.Command) *cobra.Command {
 		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {
 			return err
 		}
-		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "transaction %s %s\n", id, pastTense)
+		return cli.Printf(cmd, map[string]any{"id": args[0], "committed": commit}, "transaction %s %s\n", args[0], pastTense)
 	})
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
