@@ -86,7 +86,7 @@ func showQueue(cmd *cobra.Command, admin *adminapi.Client, name string) error {
 	if err != nil {
 		return err
 	}
-	scheduled, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, maxCountedSchedules)
+	scheduled, err := countSchedules(ctx, admin, q.Name, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 		l.leaderClient = nil // the next refresh of --watch discovers the leader again
 		return nil, 0, err
 	}
-	scheduled, _, err := fetchSchedules(ctx, l.leaderClient, adminapi.ListSchedules{}, maxCountedSchedules)
+	scheduled, err := countSchedules(ctx, l.leaderClient, "", warn)
 	if err != nil { // the queue list is still useful without schedules
 		fmt.Fprintf(warn, "cannot list scheduled messages: %v\n", err)
 	}
