@@ -144,8 +144,8 @@ func parseForwardNames(queue, toQueue string) (source, target string, err error)
 func reportForward(cmd *cobra.Command, source *shovel.STOMPSource, target *shovel.STOMPTarget, result shovel.Result, err error) error {
 	summary := map[string]any{
 		"forwarded": result.Stored,
-		"source":    source.Destination,
-		"target":    target.Destination,
+		"source":    destination.EscapeInput(source.Destination),
+		"target":    destination.EscapeInput(target.Destination),
 		"left":      remainingBacklog(result),
 	}
 	outcome := errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())

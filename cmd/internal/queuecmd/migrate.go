@@ -266,7 +266,9 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 		return errors.Join(err, printMoved(cmd.OutOrStdout(), result))
 	}
 	queues := map[string]int{} // never nil, so that JSON shows an object
-	maps.Copy(queues, result.ByQueue)
+	for name, n := range result.ByQueue {
+		queues[destination.EscapeQueue(name)] = n
+	}
 	summary := map[string]any{
 		"moved":  result.Stored,
 		"queues": queues,

@@ -475,7 +475,7 @@ func (f *clientFlags) reportSend(cmd *cobra.Command, s *sender, err error) error
 		err = fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context()))
 		err = cli.Exit(cli.ExitUnreachable, adminapi.WithCode(adminapi.CodeTimeout, err))
 	}
-	result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
+	result := map[string]any{"sent": s.stream.Sent(), "destination": destination.EscapeInput(s.to)}
 	return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), destination.Display(s.to)))
 }
 
