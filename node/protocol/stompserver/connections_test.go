@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker/brokertest"
@@ -205,7 +206,8 @@ func TestConnectionChanges(t *testing.T) {
 func TestConnectionIDsOfAnEarlierServerAreUnknown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		earlier, address := startServer(t, brokertest.NewLog())
-		dial(t, address, "1.2").wantSilence() // advances the clock
+		dial(t, address, "1.2")
+		batontest.AdvanceClock(time.Millisecond)
 		id := earlier.Connections("")[0].ID
 		later, address := startServer(t, brokertest.NewLog())
 		dial(t, address, "1.2")
@@ -218,7 +220,11 @@ func TestShovelHasLimitedUnacknowledgedBytes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, address := startServer(t, brokertest.NewLog())
 		body := strings.Repeat("x", 8<<20)
-		dial(t, address, "1.2").publish("q", body, body, body, "small", "last")
+		producer := dial(t, address, "1.2")
+		for range 3 {
+			producer.send("q", body)
+		}
+		producer.publish("q", "small", "last")
 		shovel := dial(t, address, "1.2", "baton-shovel:true")
 		shovel.subscribe("q", "client-individual", "activemq.prefetchSize:128")
 		first, second := shovel.want("MESSAGE"), shovel.want("MESSAGE")
