@@ -62,20 +62,24 @@ func RankQueues(queues []QueueRow, limit int, depths func(*QueueRow) (low, high 
 		change  int
 		urgency float64
 	}
-	ranks := make([]rank, len(queues))
+	var ranks []rank // the first queues so far, in order
 	for i := range queues {
 		q := &queues[i]
-		ranks[i] = rank{queue: q, urgency: q.Urgency()}
+		r := rank{queue: q, urgency: q.Urgency()}
 		low, high := depths(q)
 		isNormal := q.Consumers > 0 && float64(high) <= NormalBacklog(q.OutRate)
 		if !isNormal {
-			ranks[i].change = bits.Len64(high - low)
+			r.change = bits.Len64(high - low)
+		}
+		at := len(ranks)
+		for at > 0 && cmp.Or(cmp.Compare(r.change, ranks[at-1].change), cmp.Compare(r.urgency, ranks[at-1].urgency)) > 0 {
+			at--
+		}
+		if at < limit {
+			ranks = slices.Insert(ranks[:min(len(ranks), limit-1)], at, r)
 		}
 	}
-	slices.SortStableFunc(ranks, func(a, b rank) int {
-		return cmp.Or(cmp.Compare(b.change, a.change), cmp.Compare(b.urgency, a.urgency))
-	})
-	first := make([]*QueueRow, min(limit, len(ranks)))
+	first := make([]*QueueRow, len(ranks))
 	for i := range first {
 		first[i] = ranks[i].queue
 	}
