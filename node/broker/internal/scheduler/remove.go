@@ -36,8 +36,7 @@ func (sc *Scheduler) Remove(ctx context.Context, filter Filter) (removed int, er
 // Count returns the number of scheduled messages that Remove would remove. Errors come from the index and
 // the log.
 func (sc *Scheduler) Count(filter Filter) (int, error) {
-	sc.term.Store().CatchUp()
-	found, _, err := sc.findAll(sc.term.Context(), scheduleFilter{Filter: filter})
+	found, _, err := sc.findInCatalog(sc.term.Context(), scheduleFilter{Filter: filter})
 	return len(found), err
 }
 

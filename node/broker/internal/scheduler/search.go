@@ -79,21 +79,31 @@ func (sc *Scheduler) readScheduled(seq record.Sequence) (*record.Message, error)
 }
 
 // findAll is like findScheduled from the first message. For a filter with an ID or a queue, it reads only the messages
-// that the catalog selects or lacks.
+// that the catalog selects or lacks. Other filters need no catalog.
 func (sc *Scheduler) findAll(ctx context.Context, filter scheduleFilter) (found []record.Sequence, next record.Sequence, err error) {
 	if filter.ID == "" && filter.Queue == "" {
 		return sc.findScheduled(filter, 0)
 	}
+	return sc.findInCatalog(ctx, filter)
+}
+
+// findInCatalog implements findAll with the catalog. Unlike a scan of the index, it does not miss the recurring messages
+// that fire during the search.
+func (sc *Scheduler) findInCatalog(ctx context.Context, filter scheduleFilter) (found []record.Sequence, next record.Sequence, err error) {
 	if err := sc.awaitCatalog(ctx); err != nil {
 		return nil, 0, fmt.Errorf("cannot search the scheduled messages: %w", err)
 	}
 	sc.catalog.mu.Lock()
 	found, next = sc.catalog.find(filter.Filter), sc.catalog.next
+	complete := sc.catalog.isComplete()
 	sc.catalog.mu.Unlock()
 	if filter.ID != "" || filter.by != nil {
 		if found, err = sc.keepMatches(filter, found); err != nil {
 			return nil, 0, err
 		}
+	}
+	if complete {
+		return found, next, nil
 	}
 	rest, next, err := sc.findScheduled(filter, next)
 	return append(found, rest...), next, err
