@@ -44,7 +44,7 @@ func TestDisconnectNamesTheRestAfterAFailure(t *testing.T) {
 			_, _ = w.Write([]byte("{}"))
 		case "3":
 			w.WriteHeader(http.StatusNotFound)
-			_ = json.NewEncoder(w).Encode(map[string]string{"code": adminapi.CodeNotFound, "error": "no such client", "message": "no such client"})
+			_ = json.NewEncoder(w).Encode(map[string]string{"code": adminapi.CodeNotFound, "error": "gone", "message": "gone"})
 		default:
 			panic(http.ErrAbortHandler)
 		}
