@@ -79,7 +79,7 @@ func (a *jsonArray) add(m adminapi.Message) error {
 
 func (a *jsonArray) end() error {
 	if !a.started {
-		return cli.PrintList[adminapi.Message](a.cmd, nil, nil)
+		return cli.PrintList(a.cmd, []adminapi.Message{}, nil)
 	}
 	_, err := io.WriteString(a.cmd.OutOrStdout(), "\n]\n")
 	return err

@@ -75,7 +75,14 @@ type clientRow struct {
 // escapeConnection converts the names of a connection to arguments, for JSON output. It modifies its lists.
 func escapeConnection(c *adminapi.Connection) {
 	c.ClientID, c.Name, c.Login = escape.Argument(c.ClientID), escape.Argument(c.Name), escape.Argument(c.Login)
-	escapeDestinations(c)
+	for i := range c.Consumers {
+		c.Consumers[i].Destination = destination.EscapeInput(c.Consumers[i].Destination)
+	}
+	for _, list := range [][]string{c.Activity.SendsTo, c.Activity.ReceivesFrom} {
+		for i := range list {
+			list[i] = destination.EscapeInput(list[i])
+		}
+	}
 }
 
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.

@@ -46,18 +46,6 @@ func onQueue(
 	}
 }
 
-// escapeDestinations converts the destinations of a connection to arguments, for JSON output. It modifies its lists.
-func escapeDestinations(c *adminapi.Connection) {
-	for i := range c.Consumers {
-		c.Consumers[i].Destination = destination.EscapeInput(c.Consumers[i].Destination)
-	}
-	for _, list := range [][]string{c.Activity.SendsTo, c.Activity.ReceivesFrom} {
-		for i := range list {
-			list[i] = destination.EscapeInput(list[i])
-		}
-	}
-}
-
 // A destinationRule returns the reason why a command cannot use a destination, or "" if it can.
 type destinationRule func(destination.Destination) string
 

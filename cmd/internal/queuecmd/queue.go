@@ -108,7 +108,7 @@ func showQueue(cmd *cobra.Command, admin *adminapi.Client, name string) error {
 	if cli.WantsJSON(cmd) {
 		info.Name = destination.EscapeQueue(info.Name)
 		for i := range info.Clients {
-			escapeDestinations(&info.Clients[i])
+			escapeConnection(&info.Clients[i])
 		}
 	}
 	return cli.Print(cmd, info, info.print)
