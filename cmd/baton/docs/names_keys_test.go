@@ -119,7 +119,7 @@ func (s *source) addType(format string, t types.Type, at place, outer []types.Ty
 	method, _, _ := types.LookupFieldOrMethod(t, true, nil, "MarshalJSON")
 	if marshal, ok := method.(*types.Func); ok && format == "json" {
 		if p, decl := s.declarationOf(marshal); decl != nil {
-			search := keySearch{source: s}
+			search := keySearch{source: s, isMarshaler: true}
 			search.run(p, decl, at)
 		}
 		return
@@ -156,10 +156,11 @@ func (s *source) addField(format string, field *types.Var, tag string, at place,
 // keySearch finds the JSON keys that some code encodes or decodes, including the functions of its package that it names.
 type keySearch struct {
 	*source
-	short   string // short description of the command, or ""; the search skips all other commands
-	visited []ast.Node
-	encoded []types.Type // types of the encoded values
-	entries []mapEntry
+	short       string // short description of the command, or ""; the search skips all other commands
+	isMarshaler bool   // the code is a method MarshalJSON
+	visited     []ast.Node
+	encoded     []types.Type // types of the encoded values
+	entries     []mapEntry
 }
 
 // mapEntry is a constant key that the code stores in a map.
@@ -237,7 +238,7 @@ func (k *keySearch) visitCall(p *sourcePackage, call *ast.CallExpr, at place) {
 		return
 	}
 	dir := k.dirOf(f)
-	isCommand := strings.HasPrefix(p.relativePath(), "cmd/")
+	isCommand := strings.HasPrefix(p.relativePath(), "cmd/") && !k.isMarshaler
 	if dir != cliPackage && dir != adminPackage && (dir != "encoding/json" || isCommand) {
 		return
 	}

@@ -131,7 +131,8 @@ func addCommand(t *testing.T, s nameSet, source *source, c *cobra.Command) {
 		}
 		addCommand(t, s, source, sub)
 	}
-	if c.Flag("output") != nil && !c.HasSubCommands() {
+	copiesResponse := path == "baton queue export" // it has the keys of baton receive
+	if c.Flag("output") != nil && !c.HasSubCommands() && !copiesResponse {
 		before := len(s)
 		source.addOutput(s, c)
 		if len(s) == before {
