@@ -29,3 +29,12 @@ func (s *Set[K]) Contains(key K) bool {
 	defer s.mu.Unlock()
 	return s.keys[key]
 }
+
+// Take is like Contains, but also removes the key.
+func (s *Set[K]) Take(key K) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found := s.keys[key]
+	delete(s.keys, key)
+	return found
+}

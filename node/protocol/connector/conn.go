@@ -68,6 +68,7 @@ type Conn struct {
 	evicted       atomic.Bool                // the server is disconnecting the client
 	dismissed     atomic.Bool                // the client's subscriptions must end; see dismiss
 	released      bool                       // readDismissed has ended them
+	unresponsive  atomic.Bool                // the client is disconnected because it does not read or misses heartbeats
 	receivedData  bool                       // at least one byte has been read
 	loginDeadline time.Time
 
@@ -166,6 +167,9 @@ func (c *Conn) runConn() {
 
 	c.leaving.Store(true)
 	c.recordClose()
+	if c.unresponsive.Load() && c.Session.HasUnstoredMessages() { // must precede the release of the client ID
+		c.noteMissedMessages()
+	}
 	if c.s.isClosed() {
 		c.Session.Durables.KeepSelectors()
 	}
@@ -326,7 +330,11 @@ func (c *Conn) drop() {
 // handleWriteError ends the output of the connection. A producer may have closed its socket while flow
 // control kept the server from reading its last sends. The reader then continues until the input ends.
 func (c *Conn) handleWriteError(err error) {
-	mayHaveInput := !errors.Is(err, errSlow) && (c.departed.Load() || c.Session.IsWaiting())
+	isSlow := errors.Is(err, errSlow)
+	if isSlow {
+		c.unresponsive.Store(true)
+	}
+	mayHaveInput := !isSlow && (c.departed.Load() || c.Session.IsWaiting())
 	if !mayHaveInput {
 		c.drop()
 		return

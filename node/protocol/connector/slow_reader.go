@@ -112,6 +112,7 @@ func (c *Conn) dropForUnreadResponses() {
 	if !alreadyEvicted {
 		c.logSlowClient("unread advisories and responses exceed the memory")
 	}
+	c.unresponsive.Store(true)
 	c.drop()
 }
 

@@ -414,6 +414,12 @@ func (q *Queue) InMemoryCount() (n int) {
 	return n
 }
 
+// HasUnstoredMessages reports whether q is an in-memory queue with an undelivered or unacknowledged message.
+func (q *Queue) HasUnstoredMessages() bool {
+	hasUnacked := func(c *Consumer) bool { return c.awaitingAck+c.held > 0 } // InMemoryCount omits compacted deliveries
+	return q.isInMemory() && (q.InMemoryCount() > 0 || slices.ContainsFunc(q.consumers, hasUnacked))
+}
+
 // Discard drops all messages of an in-memory queue that is being deleted.
 func (q *Queue) Discard() {
 	for _, l := range q.levels {
