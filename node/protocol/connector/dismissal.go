@@ -9,6 +9,8 @@ import (
 // dismissTimeout is how long a dismissed client has to read the error frame.
 const dismissTimeout = 10 * time.Minute
 
+var errDismissed = errors.New("the client was disconnected as a slow subscriber")
+
 // dismiss sends the reason as the last frame, ends the client's subscriptions, and waits for the client to close the
 // connection. It does not block, and is safe for concurrent use.
 //
@@ -73,10 +75,12 @@ func (c *Conn) readDismissed(p []byte) (int, error) {
 	}
 }
 
-// releaseDismissed ends the client's subscriptions, deletes its temporary destinations and releases its client ID.
+// releaseDismissed ends the client's subscriptions, and the transactions that hold their messages. It also deletes its
+// temporary destinations and releases its client ID.
 func (c *Conn) releaseDismissed() {
 	defer c.exitOnPanic()
 	c.leaving.Store(true)
+	c.Session.FailConsumingTransactions(errDismissed)
 	c.handler.CloseConsumers()
 	c.releaseID()
 }

@@ -96,3 +96,33 @@ func TestDismissedConnectionEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestDismissalReturnsTheInputOfAnOpenTransaction(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := startServer(t, log, func(c *config) {
+			c.Broker.Close()
+			c.Broker = log.Broker(t, func(c *broker.Config) { c.MemoryBytes = 1 << 20 })
+		})
+		slow, other := dial(t, address, "1.2"), dial(t, address, "1.2")
+		slow.listen("1", "/topic/t")
+		slow.listen("2", "/queue/work", "ack:client")
+		other.publish("work", "job")
+		for _, tx := range []string{"worker", "producer"} {
+			slow.frame("BEGIN", "transaction:"+tx)
+			slow.send("out", tx, "transaction:"+tx)
+		}
+		slow.ack(slow.wantBodies("job")[0], "transaction:worker")
+		for range 400 {
+			other.post("/topic/t", strings.Repeat("x", 20_000))
+		}
+		batontest.AdvanceClock(time.Second)
+		other.listen("1", "/queue/work")
+		other.wantBodies("job")
+
+		slow.frame("COMMIT", "transaction:producer")
+		slow.frame("COMMIT", "transaction:worker")
+		batontest.AdvanceClock(time.Second)
+		require.Equal(t, 1, log.Depth("out"), "only the transaction without an acknowledgement can commit")
+	})
+}

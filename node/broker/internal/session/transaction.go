@@ -382,6 +382,18 @@ func (s *Session) FailTransaction(tx string, why error) error {
 	return why
 }
 
+// FailConsumingTransactions rolls back the open transactions that have an ack or a nack, and requeues their messages. A
+// later commit fails with the given reason.
+func (s *Session) FailConsumingTransactions(why error) {
+	s.open.Lock()
+	defer s.open.Unlock()
+	for _, t := range s.open.byName {
+		if t.hasSettlements() {
+			t.markFailed(why, proposal.Abandoned)
+		}
+	}
+}
+
 // takeTransaction removes an open transaction from its table. The caller then owns its proposal.
 func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 	table, t := o.lockOwner(name)
