@@ -284,3 +284,26 @@ func TestSubscriberGetsEveryMessageOrAnError(t *testing.T) {
 		requireNoBacklog(t, b)
 	})
 }
+
+func TestSubscriberHearsOfNackWithoutRedelivery(t *testing.T) {
+	for action, errors := range map[policy.Action]int{policy.DisconnectSlowest: 1, policy.DropOldest: 0} {
+		for _, tx := range []string{"", "tx"} {
+			synctest.Test(t, func(t *testing.T) {
+				rule := withTopicRule(t, "/topic/t", policy.SlowSubscriber{Action: action})
+				b := brokertest.NewLog().Broker(t, withTopicMemory(topicMemory), rule)
+				stall(t, b, "/topic/other", 40)
+				c := stall(t, b, "/topic/t", 1)
+				d := c.next(t, 1)[0]
+				require.NoError(t, c.sess.Begin("tx", ""))
+				require.NoError(t, c.sess.Nack(d.Subscription, broker.Ref{Tag: d.Tag}, tx, ""))
+				require.NoError(t, c.sess.Commit("tx", ""))
+				synctest.Wait()
+				require.EqualValues(t, 1, b.Stats().Dropped)
+				require.Len(t, c.evicted, errors)
+				for _, why := range c.evicted {
+					require.Contains(t, why, "--memory, share topics")
+				}
+			})
+		}
+	}
+}

@@ -37,10 +37,16 @@ type backlog struct {
 
 func (d *backlog) refill() {}
 
-// forwardEvents counts the dropped messages, and wakes a sender if there is space.
+// forwardEvents counts the dropped messages, and wakes a sender if there is space. It disconnects a subscriber whose
+// redelivery is impossible.
 func (d *backlog) forwardEvents() {
 	for _, drop := range d.reportDrops() {
 		d.countDrops(d.topicOf(drop.Content), drop.Cause, 1)
+		if drop.Cause == queue.NotKept && !d.subscriber.options.ClientRedelivers {
+			err := limit.WithRemedy(d.hub.inMemory.Setting(), "use a durable subscription",
+				"cannot redeliver a message after its NACK, because the memory for topics was too short to keep it")
+			d.owner().dismissSlow(err.Error(), "subscription", d.name, "cause", drop.Text)
+		}
 	}
 	d.wakeWaiter()
 }

@@ -184,6 +184,10 @@ var (
 	Disconnected = Cause{Overflow: true, Text: "the subscriber was disconnected because its backlog was full"}
 )
 
+// NotKept is the cause for dropping a nacked elastic message that was freed at its delivery. The caller must tell the
+// consumer, which expects a redelivery.
+var NotKept = Cause{Text: "rejected by the consumer, and not kept for a redelivery"}
+
 // Put adds a message to an in-memory queue and enforces the limit. With policy.Block it drops
 // nothing, because the sender has reserved capacity. With policy.Disconnect it drops a full backlog
 // and all later messages, so that the consumer sees no gap. Put returns true when that overflow

@@ -308,7 +308,9 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		}
 		if q.isInMemory() && m.payload == nil { // the message was freed at delivery or by Discard
 			m.state = gone
-			if why == Refused {
+			if why == Refused && m.elastic {
+				q.dropMessage(m, NotKept)
+			} else if why == Refused {
 				q.dropMessage(m, Cause{Text: rejected})
 			}
 			continue
