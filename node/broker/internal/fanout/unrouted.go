@@ -8,6 +8,7 @@ import (
 	"baton/node/broker/internal/dispatch"
 	"baton/node/broker/internal/durable"
 	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/topicstats"
 	"baton/store/record"
 )
 
@@ -51,11 +52,18 @@ func (r *Router) ResolveTemporaries(to []destination.Destination, m *record.Mess
 // DropTargets removes the persistent queues from the routed message. It keeps the publications and the reservations.
 func (r *Router) DropTargets() { r.targets = truncate(r.targets) }
 
+// IsEmpty reports whether the routed message has no copy and no resource.
+func (r *Router) IsEmpty() bool { return r.Copies()+r.Resources()+len(r.staged.Published) == 0 }
+
 // A Commit is the second step for the unrouted sends of one transaction. It gives all of them the same subscriptions. It
 // is not safe for concurrent use.
 type Commit struct {
 	*Router
 	subscribers dispatch.SubscriberCutoff
+
+	// The latest result of CountIfUnsubscribed stays valid, because a commit gains no subscription.
+	checkedTopic string
+	unsubscribed *topicstats.Counters // nil if checkedTopic has a subscription or a route
 }
 
 // Scope selects the copies that a Commit makes.
@@ -75,8 +83,27 @@ func (g *Gate) NewCommit(scope Scope) Commit {
 	return Commit{Router: r, subscribers: g.hub.CurrentSubscribers()}
 }
 
+// CountIfUnsubscribed reports whether the only destination is a topic without a subscription or a route. It then attaches
+// the topic's counters to p, which replaces Resolve and needs no message.
+func (c *Commit) CountIfUnsubscribed(to []destination.Destination, p *Batch) bool {
+	if len(to) != 1 || to[0].Kind != destination.Topic {
+		return false
+	}
+	if name := to[0].Name; name != c.checkedTopic {
+		c.checkedTopic = name
+		c.unsubscribed = nil
+		if !c.hub.HasSubscriber(name) && !c.hub.Durables.HasSubscription(name) && !c.hasRoute(to[0]) {
+			c.unsubscribed = c.hub.TopicStats.CountersFor(name, topicstats.UnsubscribedMax)
+		}
+	}
+	if c.unsubscribed != nil {
+		p.Attach(c.unsubscribed)
+	}
+	return c.unsubscribed != nil
+}
+
 // Resolve is like [Router.ResolveTargets], but omits the temporary destinations.
-func (c Commit) Resolve(u *Unrouted) error {
+func (c *Commit) Resolve(u *Unrouted) error {
 	c.Reset()
 	c.from = u.From
 	c.now = u.Sent
@@ -88,11 +115,11 @@ func (c Commit) Resolve(u *Unrouted) error {
 }
 
 // Publishes reports whether the resolved send has a copy for non-durable subscribers.
-func (c Commit) Publishes() bool { return len(c.staged.Published) > 0 }
+func (c *Commit) Publishes() bool { return len(c.staged.Published) > 0 }
 
 // Restart releases what the commit holds, and reports whether the caller must discard the copies and resolve all sends
 // again; see [durable.View.Restart].
-func (c Commit) Restart() (mustRepeat bool) {
+func (c *Commit) Restart() (mustRepeat bool) {
 	c.Reset()
 	return c.view().Restart()
 }

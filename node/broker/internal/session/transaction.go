@@ -513,9 +513,12 @@ func (s *Session) sendInTransaction(name string, to []destination.Destination, m
 				return err
 			}
 		}
-		n, err := s.core.addToTransaction(r, t.Batch, *m, &t.need)
-		if err != nil {
-			return err
+		n := 0
+		if unroutedBytes == 0 || !r.IsEmpty() { // an unrouted send can also have temporary destinations
+			n, err = s.core.addToTransaction(r, t.Batch, *m, &t.need)
+			if err != nil {
+				return err
+			}
 		}
 		t.sends++
 		return s.reserveForSend(t, n, n+unroutedBytes)

@@ -85,7 +85,13 @@ func (t *transaction) route(ctx context.Context, scope fanout.Scope) (*routedSen
 		}
 		r := &routedSends{Batch: fanout.NewBatch(), core: t.core, memory: wanted}
 		r.need.Merge(&t.need)
-		err := t.unrouted.each(func(send *fanout.Unrouted) error { return t.addCopies(r, commit, send, scope) })
+		err := t.unrouted.each(func(send *encodedSend) error {
+			n, err := t.addCopies(r, &commit, send)
+			if err != nil {
+				return err
+			}
+			return t.chargeCopies(r, n, scope)
+		})
 		mustRepeat = commit.Restart() && err == nil
 		if err == nil && !mustRepeat {
 			return r, nil
@@ -99,11 +105,16 @@ func (t *transaction) route(ctx context.Context, scope fanout.Scope) (*routedSen
 	}
 }
 
-// addCopies routes one send and adds its copies to r. Errors: errNeedsMemory, and those of route.
-func (t *transaction) addCopies(r *routedSends, commit fanout.Commit, send *fanout.Unrouted, scope fanout.Scope) error {
-	err := commit.Resolve(send)
-	if err != nil {
-		return err
+// addCopies routes one send, adds its copies to r, and returns their size in bytes. Errors: those of route.
+func (t *transaction) addCopies(r *routedSends, commit *fanout.Commit, send *encodedSend) (int, error) {
+	if commit.CountIfUnsubscribed(send.To, r.Batch) {
+		return resourceBytes, nil
+	}
+	if err := send.decodeMessage(); err != nil {
+		return 0, err
+	}
+	if err := commit.Resolve(&send.Unrouted); err != nil {
+		return 0, err
 	}
 	if commit.Copies() > 0 {
 		r.EnsureBatch(int(min(t.unrouted.size, reuse.MaxPooledSize/2)))
@@ -112,10 +123,11 @@ func (t *transaction) addCopies(r *routedSends, commit fanout.Commit, send *fano
 		const presizedMax = 1024
 		r.Published = make([]dispatch.Publication, 0, min(t.sends, presizedMax))
 	}
-	n, err := t.core.addToTransaction(commit.Router, r.Batch, send.Message, &r.need)
-	if err != nil {
-		return err
-	}
+	return t.core.addToTransaction(commit.Router, r.Batch, send.Message, &r.need)
+}
+
+// chargeCopies adds n bytes to the size of r, and acquires their memory. Errors: errNeedsMemory, and that of the size limit.
+func (t *transaction) chargeCopies(r *routedSends, n int, scope fanout.Scope) error {
 	r.size += int64(n)
 	size := int64(t.size) + r.size
 	if scope == fanout.AllCopies && size > t.core.cfg.TransactionBytes { // a prepared transaction must be able to commit

@@ -101,10 +101,26 @@ func (u *unroutedSends) free() {
 	u.size = 0
 }
 
+// An encodedSend is a send whose Message is valid only after decodeMessage.
+type encodedSend struct {
+	fanout.Unrouted
+	enqueue []byte // the body of an enqueue record
+}
+
+// decodeMessage sets s.Message, whose body aliases s.enqueue.
+func (s *encodedSend) decodeMessage() error {
+	enqueue, err := record.ParseEnqueue(s.enqueue)
+	if err != nil {
+		return spoolReadError(err)
+	}
+	s.Message = enqueue.Message
+	return nil
+}
+
 // each calls f for each send, until f fails. f must not retain the send or its body. The checksum of the spool is
 // verified at its end, so the caller must discard its results after an error.
-func (u *unroutedSends) each(f func(*fanout.Unrouted) error) error {
-	var send fanout.Unrouted
+func (u *unroutedSends) each(f func(*encodedSend) error) error {
+	var send encodedSend
 	visit := func(encoded []byte) error {
 		err := u.decode(encoded, &send)
 		if err != nil {
@@ -154,8 +170,8 @@ func (u *unroutedSends) eachSpooled(f func(encoded []byte) error) error {
 	return nil
 }
 
-// decode sets send to the encoded fields. Its body aliases b.
-func (u *unroutedSends) decode(b []byte, send *fanout.Unrouted) error {
+// decode sets send to the encoded fields. send.enqueue aliases b.
+func (u *unroutedSends) decode(b []byte, send *encodedSend) error {
 	const fixedBytes = 16
 	if len(b) < fixedBytes || int(binary.LittleEndian.Uint32(b)) >= len(u.senders) {
 		return errMalformedSend
@@ -186,7 +202,6 @@ func (u *unroutedSends) decode(b []byte, send *fanout.Unrouted) error {
 		send.To = append(send.To, d)
 		b = b[end:]
 	}
-	enqueue, err := record.ParseEnqueue(b)
-	send.Message = enqueue.Message
-	return err
+	send.enqueue = b
+	return nil
 }

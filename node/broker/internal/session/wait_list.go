@@ -479,7 +479,7 @@ func (l *waitList) countDropped(x *waitingOp, why error) {
 	if x.tx == nil {
 		return
 	}
-	_ = x.tx.unrouted.each(func(send *fanout.Unrouted) error { // a damaged spool only lowers the count
+	_ = x.tx.unrouted.each(func(send *encodedSend) error { // a damaged spool only lowers the count
 		for _, d := range send.To {
 			if d.Kind == destination.Topic && core.hub.HasSubscriber(d.Name) {
 				core.hub.CountUnpublished(d, why)
