@@ -54,7 +54,7 @@ func TestDefaultLimitCountsOnlyCrashes(t *testing.T) {
 		"failover after a few closes":  {3, 2, true, 5},
 		"failover after six closes":    {6, 0, true, 7},
 		"failover after many closes":   {12, 0, true, 7},
-		"failover with a higher total": {12, 2, true, 7},
+		"failover with a higher total": {12, 2, true, 5},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -67,7 +67,7 @@ func TestDefaultLimitCountsOnlyCrashes(t *testing.T) {
 				server.Close("failover")
 				_, address = serve(t, log)
 			}
-			if test.closes > 6 {
+			if test.closes > 6 && (!test.failover || test.crashes == 0) {
 				require.Equal(t, test.closes+test.crashes, dial(t, address, nil).closeAfterReceiving(queue("q"), 1))
 			}
 
@@ -77,6 +77,40 @@ func TestDefaultLimitCountsOnlyCrashes(t *testing.T) {
 			require.Equal(t, []int{0, 1}, []int{log.Depth("q"), log.Depth("DLQ")})
 		})
 	}
+}
+
+func TestCrashesCountAcrossFailovers(t *testing.T) {
+	for name, closes := range map[string]int{"no closes": 0, "few closes": 3, "many closes": 12} {
+		memnet.Run(t, name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			server, address := serve(t, log)
+			c := dial(t, address, nil)
+			c.sendNonPersistentJob()
+			c.closeAfterReceiving(queue("q"), closes)
+			for range 7 {
+				server.Close("failover")
+				server, address = serve(t, log)
+				dial(t, address, nil).closeAfterReceiving(queue("q"), closes)
+				require.Zero(t, log.Depth("DLQ"))
+				crashWorkers(t, address, 1)
+			}
+			require.Equal(t, []int{0, 1}, []int{log.Depth("q"), log.Depth("DLQ")})
+		})
+	}
+}
+
+func TestDeadLetterKeepsItsCount(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		server, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.sendNonPersistentJob()
+		crashWorkers(t, address, 7)
+		c.closeAfterReceiving(queue("DLQ"), 3)
+		server.Close("failover")
+		_, address = serve(t, log)
+		require.Equal(t, 3, dial(t, address, nil).closeAfterReceiving(queue("DLQ"), 1))
+	})
 }
 
 func TestExplicitLimitCountsCloses(t *testing.T) {

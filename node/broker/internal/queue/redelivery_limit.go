@@ -10,10 +10,13 @@ import "baton/node/broker/policy"
 //   - A count within the limit holds no exempt attempts.
 //   - A count above the limit is the total. All of it is exempt, because the message would otherwise be dead.
 //
-// A new leader can therefore lose a few attempts of either kind, but never counts an exempt one.
+// The total is stored only while all attempts are exempt. A new leader therefore counts exactly the attempts that
+// its predecessor counted, but can lose exempt ones.
 
-// hasDefaultLimit reports whether the operator has set no redelivery limit for the queue.
-func (q *Queue) hasDefaultLimit() bool { return q.cfg.Policy.Redelivery.Max == policy.AutoMax }
+// hasDefaultLimit reports whether the operator has set no redelivery limit for the queue. A dead-letter queue has no limit.
+func (q *Queue) hasDefaultLimit() bool {
+	return q.cfg.Policy.Redelivery.Max == policy.AutoMax && !q.cfg.DeadLetters
+}
 
 // addAttempts adds n unsuccessful deliveries to m.Redeliveries. byClient is true if the policy of a JMS client
 // governs them.
@@ -41,7 +44,7 @@ func (q *Queue) exceedsLimit(m *Message, justFailed bool) bool {
 
 // CountToStore returns the redelivery count of m for the log.
 func (q *Queue) CountToStore(m *Message) uint32 {
-	if q.cfg.Policy.Redelivery.Exhausted(m.Redeliveries) {
+	if m.exempt == m.Redeliveries && q.cfg.Policy.Redelivery.Exhausted(m.Redeliveries) {
 		return m.Redeliveries
 	}
 	return m.Redeliveries - m.exempt
