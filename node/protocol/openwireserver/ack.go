@@ -83,13 +83,12 @@ func (c *conn) applyAck(co *consumer, ack *openwire.MessageAck, tx string) error
 	var err error
 	switch ack.AckType {
 	case ackDelivered:
-		co.openBatch()
-		co.extendPrefetch(int(max(ack.MessageCount, 0)))
+		co.growBatch(int(max(ack.MessageCount, 0)), tx)
 		err = c.sendResponse(&ack.BaseCommand)
 	case ackRedelivered:
 		err = c.sendResponse(&ack.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.batch.Store(batchNone)
+		co.endBatch()
 		// Shrink the prefetch before applying the acknowledgement, or credit would be freed twice.
 		co.extendPrefetch(-usedExtension(ack))
 		err = c.settleAckRange(co, ack)

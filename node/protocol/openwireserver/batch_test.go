@@ -1,6 +1,7 @@
 package openwireserver_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -70,6 +71,55 @@ func TestRepeatedDeliveryReportsDoNotLiftMaxPrefetch(t *testing.T) {
 		co.want("m", "m")
 		co.c.wantNoFrames()
 	})
+}
+
+// A job that receives until it gets no message must be able to commit, or it would never make progress.
+func TestBatchEndsWithinMaxTransactionSize(t *testing.T) {
+	for name, resultBytes := range map[string]int{"only acknowledgements": 0, "with results": 600} {
+		memnet.Run(t, name, func(t *testing.T) {
+			const messages, prefetch = 600, 10
+			co := consumeBacklog(t, messages, prefetch, func(c *broker.Config) { c.PrefetchMax, c.TransactionBytes = prefetch, 64<<10 })
+			for number := range int64(2) {
+				tx := begin(co.c, number+1)
+				batch, failures := co.receiveInTransaction(tx, resultBytes)
+				require.Greater(t, len(batch), 4*prefetch)
+				co.ack(standard, batch[0], batch[len(batch)-1], func(a *openwire.MessageAck) { a.TransactionID = tx })
+				require.IsType(t, &openwire.Response{}, finish(co.c, tx, onePhase))
+				require.Len(t, failures, 1)
+				require.Equal(t, "javax.jms.ResourceAllocationException", failures[0].Class)
+				require.Contains(t, failures[0].Message, "max-transaction-size")
+			}
+		})
+	}
+}
+
+// receiveInTransaction receives messages like the Java client until no more arrive. It sends a result for each
+// message if resultBytes is positive.
+func (co *consumer) receiveInTransaction(tx openwire.TransactionID, resultBytes int) (
+	batch []*openwire.MessageDispatch, failures []openwire.Throwable,
+) {
+	half := int(co.info.PrefetchSize+1) / 2
+	for {
+		synctest.Wait()
+		co.c.mustRequest(&openwire.SessionInfo{}) // collects the pending frames
+		if len(co.c.early) == 0 {
+			return batch, failures
+		}
+		cmd := co.c.next()
+		if failure, failed := cmd.(*openwire.ConnectionError); failed {
+			failures = append(failures, failure.Exception)
+			continue
+		}
+		batch = append(batch, cmd.(*openwire.MessageDispatch))
+		if len(batch)%half == 0 {
+			co.ack(delivered, batch[len(batch)-half], batch[len(batch)-1], inTransaction(tx, int32(half)))
+		}
+		if resultBytes > 0 {
+			result := co.c.message(queue("results"), strings.Repeat("r", resultBytes))
+			result.TransactionID = tx
+			co.c.mustRequest(result)
+		}
+	}
 }
 
 func littleMemory(c *broker.Config) { c.ConnectionBytes, c.BatchReserve = 32<<10, 16<<10 }

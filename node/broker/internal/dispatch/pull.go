@@ -11,9 +11,9 @@ import (
 func (c *Subscription) SetPrefetch(n int) { c.setLimit(min(max(n, 0), c.hub.Config.PrefetchMax)) }
 
 // SetJMSPrefetch is like SetPrefetch for a client that reports the messages that its application has received. received
-// is the number of those that are unacknowledged. They do not count toward the prefetch, so only memory limits a batch.
-// Neither argument may be negative.
-func (c *Subscription) SetJMSPrefetch(prefetch, received int) {
+// is the number of those that are unacknowledged. They do not count toward the prefetch. batchMax limits the sum of
+// both, unless it is 0. No argument may be negative.
+func (c *Subscription) SetJMSPrefetch(prefetch, received, batchMax int) {
 	ahead := c.hub.Config.PrefetchMax
 	if ahead == settings.DefaultPrefetchMax {
 		ahead = max(ahead, prefetch/2+1) // the Java client reports nothing before it has received half of its prefetch
@@ -22,6 +22,9 @@ func (c *Subscription) SetJMSPrefetch(prefetch, received int) {
 	if n > ahead { // a client can report a message several times
 		unacked, _ := c.from.deliveryStats("")
 		n = min(n, unacked.count+ahead)
+	}
+	if batchMax > 0 {
+		n = min(n, batchMax)
 	}
 	c.setLimit(n)
 }

@@ -18,6 +18,22 @@ func (j JMS) AckCounted(sub *dispatch.Subscription, ref dispatch.Ref, tx string)
 	return j.session.settleInTransaction(tx, dispatch.ControlOf(sub), ref, asAck)
 }
 
+// BatchMax returns how many messages the named transaction can acknowledge within Config.TransactionBytes, at least 1.
+// received is the positive number of messages that the application has received for it. BatchMax assumes that each further
+// message leads to as many sends as these did. That estimate never lowers the result below Config.PrefetchMax.
+func (j JMS) BatchMax(name string, received int) int {
+	table, t := j.session.open.lockOwner(name)
+	defer table.Unlock()
+	var sent int64
+	if t != nil {
+		sent = int64(t.size) + t.unrouted.size
+	}
+	cfg := j.session.core.cfg
+	usable := cfg.TransactionBytes - cfg.TransactionBytes/16 // the rest is for sends that the estimate misses
+	withSends := usable / (settledBytes + sent/int64(received))
+	return int(max(withSends, min(usable/settledBytes, int64(cfg.PrefetchMax)), 1))
+}
+
 // Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
 // it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
 // least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
