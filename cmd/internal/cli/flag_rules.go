@@ -8,7 +8,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/node/listener"
+	"baton/node/pkg/textfile"
 )
+
+const byteOrderMark = "\ufeff"
 
 // filterFlags lists the flags that select the objects of a command. Unless such a flag is a list, it takes
 // one value, because a second value would silently replace the first.
@@ -50,7 +53,7 @@ func checkFilter(f *pflag.Flag, text string, repeated bool) error {
 // Lines returns the lines of a list flag's value, without blank lines and without a byte order mark. It returns a
 // blank value as one line.
 func Lines(text string) []string {
-	lines := strings.FieldsFunc(strings.TrimPrefix(text, "\ufeff"), func(r rune) bool { return r == '\r' || r == '\n' })
+	lines := strings.FieldsFunc(strings.TrimPrefix(text, byteOrderMark), func(r rune) bool { return r == '\r' || r == '\n' })
 	lines = slices.DeleteFunc(lines, isBlank)
 	if len(lines) == 0 {
 		return []string{""}
@@ -62,7 +65,7 @@ func Lines(text string) []string {
 // keywords are in lower case.
 func NormalizeValue(f *pflag.Flag, text string) string {
 	if IsList(f) {
-		text = strings.Join(Lines(text), ",")
+		text = textfile.JoinLines(strings.TrimPrefix(text, byteOrderMark))
 	}
 	return FoldKeyword(f.Name, text)
 }

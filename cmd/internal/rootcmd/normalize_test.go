@@ -63,6 +63,15 @@ func TestListsTakeEachLineAndEachRepetition(t *testing.T) {
 	})
 }
 
+func TestListsMayWrapAtAComma(t *testing.T) {
+	isolate(t)
+	for _, lines := range []string{"a:1,\n  b:2", "a:1\n  , b:2", "a:1,\r\n\r\n  b:2", "a:1\n\n  b:2"} {
+		assert.Equal(t, "a:1,b:2", parsedValue(t, "node run", "zk", "--zk", lines))
+		require.NoError(t, os.WriteFile("baton.yaml", []byte("zk: |\n  "+lines+"\n"), 0o600))
+		assert.Equal(t, "a:1,b:2", parsedValue(t, "node run", "zk", "--config=baton.yaml"))
+	}
+}
+
 func TestFiltersTakeOneValue(t *testing.T) {
 	isolate(t)
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"baton/node/pkg/textfile"
 )
 
 // Setting is an entry of a mapping whose keys the caller looks up, such as flag names.
@@ -85,10 +87,7 @@ func (s Setting) Text() (string, error) {
 			parts = append(parts, key+"="+pairs[key].Text)
 		}
 	default:
-		parts = strings.Split(strings.TrimSpace(s.value.Value), "\n")
-		if len(parts) == 1 {
-			return s.value.Value, nil
-		}
+		return textfile.JoinLines(s.value.Value), nil
 	}
 	return strings.Join(parts, ","), translateError(err, nil)
 }

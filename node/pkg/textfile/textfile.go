@@ -13,6 +13,8 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"regexp"
+	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -86,6 +88,18 @@ func Lines(r io.Reader, limit int) iter.Seq2[[]byte, error] {
 			yield(nil, err)
 		}
 	}
+}
+
+// listBreak matches the line breaks between two items of a list, with their white space and an optional comma.
+var listBreak = regexp.MustCompile(`,\s*[\r\n]\s*|\s*[\r\n]\s*,?\s*`)
+
+// JoinLines converts a list that spans lines to a comma-separated list. A line break separates two items, with or
+// without a comma. Blank lines are ignored. Text without a line break stays as it is.
+func JoinLines(text string) string {
+	if !strings.ContainsAny(text, "\r\n") {
+		return text
+	}
+	return listBreak.ReplaceAllString(strings.TrimSpace(text), ",")
 }
 
 // readLine returns the next line, or nil if there is none. A last line without a line break comes with io.EOF.
