@@ -103,16 +103,6 @@ func (r firstError) recordAs(action string) func(error) {
 	}
 }
 
-// takeFirst returns the recorded error response, or nil.
-func (r firstError) takeFirst() error {
-	select {
-	case err := <-r:
-		return err
-	default:
-		return nil
-	}
-}
-
 func queueNamed(name string) openwire.Destination {
 	return openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: name}
 }
