@@ -100,7 +100,7 @@ func explainSendError(item OpenWireCopy, err error) error {
 	err = fmt.Errorf("cannot send message %s to queue %s: %w", item.Message.Message.MessageID, destination.DisplayQueue(item.Queue), err)
 	switch {
 	case errors.Is(err, openwireclient.ErrTooLarge):
-		return fmt.Errorf("%w; raise wireFormat.maxFrameSize in the broker's transport connector, or move the message to another queue", err)
+		return fmt.Errorf("%w; raise wireFormat.maxFrameSize in the broker's connector, or move the message to another queue", err)
 	case errors.Is(err, errTimeout):
 		return fmt.Errorf("%w, whose memory or store may be full", err)
 	}

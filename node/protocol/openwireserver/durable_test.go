@@ -12,7 +12,8 @@ import (
 func TestEmptySubscriptionNameIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := dial(t, serveBoth(t, 0).openwire, func(x *openwire.ConnectionInfo) { x.ClientID = "me" })
-		refusal := c.wantException("InvalidDestinationException", &openwire.ConsumerInfo{Destination: topic("t"), SubscriptionName: new("")})
+		unnamed := &openwire.ConsumerInfo{Destination: topic("t"), SubscriptionName: new("")}
+		refusal := c.wantException("InvalidDestinationException", unnamed)
 		require.Contains(t, refusal.Message, "is empty")
 		c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{})
 		c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = new("") })

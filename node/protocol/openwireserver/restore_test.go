@@ -30,7 +30,8 @@ func TestRefusalReachesListenerOnlyIfRestored(t *testing.T) {
 		return &openwire.ConsumerInfo{ConsumerID: id, Destination: queue("q"), Selector: "("}
 	}
 	producer := func(c *client) openwire.Command {
-		return &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1}, Destination: queue("topic://a")}
+		id := openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1}
+		return &openwire.ProducerInfo{ProducerID: id, Destination: queue("topic://a")}
 	}
 	foreignTemporary := func(*client) openwire.Command {
 		return &openwire.DestinationInfo{Destination: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:other:1"}}

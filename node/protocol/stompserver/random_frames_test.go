@@ -195,7 +195,8 @@ func (x *randomRun) policies() policy.Table {
 	}
 	return brokertest.Policies(func(p *policy.Policy) {
 		p.Redelivery.Max, p.Redelivery.Delay = pickOne(x.rng, -1, 0, 6), pickOne(x.rng, 0, time.Second)
-		p.DeadLetter.Discard, p.DeadLetter.NonPersistent = x.rng.IntN(4) == 0, pickOne(x.rng, policy.KeepAll, policy.KeepNone, policy.KeepUnexpired)
+		p.DeadLetter.Discard = x.rng.IntN(4) == 0
+		p.DeadLetter.NonPersistent = pickOne(x.rng, policy.KeepAll, policy.KeepNone, policy.KeepUnexpired)
 		p.Expiry.Default = pickOne[time.Duration](x.rng, 0, 1, math.MaxInt64)
 		p.Expiry.Max = pickOne(x.rng, 0, 0, time.Second, math.MaxInt64)
 		p.Limits.MessageSize = pickOne[int64](x.rng, 0, 0, 10)
