@@ -34,12 +34,12 @@ unit as in 64MiB. The file can also set policies for queues and topics:
 
   destinations:
     - match: /queue/orders.>
-      redelivery: {max: 6, delay: 1s, multiplier: 2, max-delay: 1m,
+      redelivery: {max: auto, delay: 1s, multiplier: 2, max-delay: 1m,
         nack: redeliver}
       dead-letter: {queue: DLQ, expired: true, non-persistent: auto,
         discard: false}
       expiry: {default: 24h, max: 48h}
-      limits: {messages: 1000000, bytes: 10GiB, message-size: 1MiB, wait: 30s}
+      limits: {messages: 1000000, bytes: 10GiB, message-size: 1MiB, wait: auto}
       alarm: {messages: 10000, oldest: 5m, no-consumer: true}
       prefetch: 100
       ignore-priority: false
