@@ -38,6 +38,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"ResolveTransaction": func() error {
 			return errors.Join(c.ResolveTransaction(ctx, "1:2", true), c.ResolveTransaction(ctx, "1:2", false))
 		},
+		"CurrentQueues": func() error { return errorOf(c.CurrentQueues(ctx)) },
 		"DeleteQueue":   func() error { return c.DeleteQueue(ctx, q) },
 		"Disconnect":    func() error { return c.Disconnect(ctx, 1, 0) },
 		"Identity":      func() error { return errorOf(c.Identity(ctx)) },

@@ -24,6 +24,8 @@ import (
 // Operator performs the operations on queues, messages and clients. A queue is given by its name,
 // which is already parsed. Package adminapi defines the format of message references.
 type Operator interface {
+	// AwaitIndex returns when the index has every confirmed message.
+	AwaitIndex() error
 	// Browse returns one page of a queue. The options are already validated and have their defaults
 	// applied.
 	Browse(ctx context.Context, queue string, o adminapi.Browse) (adminapi.Page, error)

@@ -97,6 +97,8 @@ func (f *fakeOperator) ResolveTransaction(_ context.Context, id string, commit b
 	return f.err
 }
 
+func (f *fakeOperator) AwaitIndex() error { return f.err }
+
 func (f *fakeOperator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
 	list, err := f.Connections("")
 	return adminapi.ConnectionChanges{Revision: after + 1, Connections: list}, err

@@ -15,6 +15,7 @@ import (
 var queryParameters = map[string][]string{
 	"GET /v1/record-times":            {"position"},
 	"GET /v1/events":                  {"after"},
+	"GET /v1/queues":                  {"current"},
 	"GET /v1/clients":                 {"queue"},
 	"GET /v1/clients/changes":         {"after"},
 	"GET /v1/schedules":               {"queue", "after", "limit", "body"},
@@ -44,7 +45,7 @@ var queryParameters = map[string][]string{
 }
 
 var (
-	booleanParameters    = []string{"all", "dry_run", "force"}
+	booleanParameters    = []string{"all", "current", "dry_run", "force"}
 	repeatableParameters = []string{"join", "leave"}
 )
 

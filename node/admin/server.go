@@ -237,7 +237,14 @@ func (s *Server) handleClaim(w http.ResponseWriter, r *http.Request) {
 // maxAddressLen is the maximum length of a host:port pair, in bytes.
 const maxAddressLen = 300
 
+// handleQueues waits for the index only on request, so that monitoring also works while the leader's disk is stalled.
 func (s *Server) handleQueues(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Get("current") == "true" {
+		if err := s.cfg.Operator.AwaitIndex(); err != nil {
+			writeStatusError(w, err)
+			return
+		}
+	}
 	writeList(w, r, s.cfg.Reporter.Queues(), nil)
 }
 

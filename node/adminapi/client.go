@@ -94,6 +94,14 @@ func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	return q, err
 }
 
+// CurrentQueues is like [Client.Queues], but waits until the result includes every message that the leader has confirmed.
+// It fails on a follower.
+func (c *Client) CurrentQueues(ctx context.Context) ([]Queue, error) {
+	var q []Queue
+	err := c.callJSON(ctx, http.MethodGet, "/v1/queues", url.Values{"current": {"true"}}, &q)
+	return q, explainUnknownField(err)
+}
+
 // Log returns the retained log lines that follow the given sequence number. If that number is
 // beyond the last line, as it can be after a restart, Log returns all lines.
 func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {

@@ -74,7 +74,7 @@ func (f *queueSetFlags) run(cmd *cobra.Command, operator *cli.OperatorFlags, arg
 		return err
 	}
 	if f.pattern != "" {
-		queues, err := admin.Queues(cmd.Context())
+		queues, err := admin.CurrentQueues(cmd.Context())
 		if err != nil {
 			return err
 		}

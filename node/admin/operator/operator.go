@@ -123,6 +123,10 @@ func toAPIError(err error) error {
 	return err
 }
 
+func (o Operator) AwaitIndex() error {
+	return o.changeBroker(func(*broker.Admin) error { return nil })
+}
+
 func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
 	return callBroker(o, skipIndexWait, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
 }

@@ -69,3 +69,10 @@ func TestRemoveSchedulesWaitsForTheIndex(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, waited)
 }
+
+func TestAwaitIndexReturnsTheResultOfTheWait(t *testing.T) {
+	failure := errors.New("the applier has failed")
+	service := Service{Broker: brokertest.NewLog().Broker(t), AwaitApplied: func() error { return failure }}
+	o := New(Config{Service: func() (Service, error) { return service, nil }})
+	require.ErrorIs(t, o.AwaitIndex(), failure)
+}
