@@ -9,6 +9,8 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/broker/deliverytime"
+	"baton/node/broker/failure"
 	"baton/node/broker/internal/message"
 	"baton/node/broker/internal/selectormemory"
 	"baton/node/broker/jms"
@@ -78,7 +80,7 @@ func (f *messageFilter) matches(p *jms.Properties) (matches bool, err error) {
 }
 
 // matchesText reports whether the text is the ID of a message, or occurs in a header's value or in the decoded body.
-// An ID must match as a whole, because its sequence number can contain any short number.
+// An ID or a generated header must match as a whole, because it can contain any short number.
 func (f *messageFilter) matchesText(stored *record.Message) bool {
 	if len(f.text) == 0 {
 		return true
@@ -88,7 +90,20 @@ func (f *messageFilter) matchesText(stored *record.Message) bool {
 	if strings.EqualFold(m.ID, string(f.text)) || contains(m.Body) {
 		return true
 	}
-	return slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return contains([]byte(h.Value)) })
+	return slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool {
+		return contains([]byte(h.Value)) && (!isGenerated(h) || strings.EqualFold(h.Value, string(f.text)))
+	})
+}
+
+// isGenerated reports whether a header holds a message ID, or a time that the broker has added.
+func isGenerated(h record.HeaderField) bool {
+	switch h.Name {
+	case failure.HeaderTime, jms.HeaderOriginalExpiration, deliverytime.HeaderJob:
+		return true
+	case jms.HeaderCorrelation:
+		return strings.HasPrefix(h.Value, "ID:") // JMS reserves this prefix for message IDs
+	}
+	return false
 }
 
 // matchesLetter reports whether a message has the origin and the group of the filter.
