@@ -266,10 +266,11 @@ deduplication ID, so the queue stores it once.
 JMS consumers receive a BytesMessage. For a TextMessage, add
 --header amq-msg-type=text.
 
---load sends the messages that baton receive -o json has exported, with their
-headers, JMS types and bodies. Each one gets a new message ID, and loses its
-expiration time. --header replaces a header in every message. The command stops
-at the first line that it cannot load, and reports the number of that line.
+--load sends the messages that baton queue export or baton receive -o json has
+printed, with their headers, JMS types and bodies. Each one gets a new message
+ID, and loses its expiration time. --header replaces a header in every message.
+The command stops at the first line that it cannot load, and reports the number
+of that line.
 
 In a node's container, add --login, because a node's certificate does not permit
 sending. Pipe the password to --passcode-file /dev/stdin, and use --body.

@@ -33,7 +33,7 @@ func (in *sendInput) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&in.body, "body", "",
 		"message `text`; an empty value means an empty message; without --body, --file or --load, each line of standard input is a message")
 	c.Flags().StringVar(&in.path, "file", "", "send the file at this `path` as one message; - means all of standard input")
-	c.Flags().StringVar(&in.path, "load", "", "send the messages that baton receive -o json wrote to this `path`; - means standard input")
+	c.Flags().StringVar(&in.path, "load", "", "send the messages that baton queue export wrote to this `path`; - means standard input")
 	c.Flags().IntVar(&in.count, "count", 1, "number of copies of --body or --file")
 }
 
