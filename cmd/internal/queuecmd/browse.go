@@ -33,7 +33,7 @@ Each message begins with a reference such as 4-17, which --message accepts.
 A message must match all of --message, --group, --origin, --selector and --text.
 The commands export, purge, move and retry select messages with the same flags.`,
 		Example: "  baton queue browse orders\n" +
-			"  baton queue browse orders --selector \"customer = '4711' AND priority > 4\"\n" +
+			"  baton queue browse orders --selector \"customer = '4711' AND JMSPriority > 4\"\n" +
 			"  baton queue browse DLQ --origin payments\n" +
 			"  baton queue browse DLQ --text timeout --count 0 -o json",
 		RunE: onQueue(&operator, func(cmd *cobra.Command, admin *adminapi.Client, queue string) error {
