@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	// catalogBytesMax limits the memory of a catalog. It suffices for about three million scheduled messages.
+	// catalogBytesMax limits the memory of a catalog. It suffices for two to three million scheduled messages.
 	catalogBytesMax = 64 << 20
 
 	// Estimates of the memory in bytes, including spare capacity. A target also needs its name.
 	entryBytes  = 20
 	pageBytes   = 64
-	targetBytes = 128
+	targetBytes = 152
+	linkBytes   = 10 // one element of target.pages
 
 	pageLength = 1024 // sequence numbers per page
 )
@@ -49,6 +50,9 @@ type catalogEntry struct {
 type target struct {
 	to    string
 	count uint64
+	// pages has the keys of the pages with its messages, in ascending order, so that a search for one queue reads only
+	// those. Up to half of the keys may be outdated.
+	pages []record.Sequence
 }
 
 // A dueKey identifies a scheduled message, and sorts in the order of delivery.
@@ -94,6 +98,10 @@ func (c *catalog) add(item catalogItem) {
 	c.targets[t].count++
 
 	offset := item.seq % pageLength
+	if keys := c.targets[t].pages; len(keys) == 0 || keys[len(keys)-1] != item.seq-offset {
+		c.targets[t].pages = append(keys, item.seq-offset)
+		c.bytes += linkBytes
+	}
 	page := c.pages[item.seq-offset]
 	if page == nil {
 		c.bytes += pageBytes
@@ -130,7 +138,7 @@ func (c *catalog) remove(seq record.Sequence) {
 	if !found {
 		return
 	}
-	c.releaseTarget(page[i].target)
+	t := page[i].target
 	c.bytes -= entryBytes
 	c.count--
 
@@ -147,13 +155,22 @@ func (c *catalog) remove(seq record.Sequence) {
 		delete(c.pages, seq-offset)
 		c.bytes -= pageBytes
 	}
+	c.releaseTarget(t)
 	if c.count == 0 {
 		*c = catalog{next: c.next} // frees the maps and the unused targets
 	}
 }
 
+// releaseTarget updates a target after one of its messages has left the pages.
 func (c *catalog) releaseTarget(t uint32) {
 	c.targets[t].count--
+	if keys := c.targets[t].pages; uint64(len(keys)) > 2*c.targets[t].count {
+		isOutdated := func(first record.Sequence) bool {
+			return !slices.ContainsFunc(c.pages[first], func(e catalogEntry) bool { return e.target == t })
+		}
+		c.targets[t].pages = slices.Clone(slices.DeleteFunc(keys, isOutdated))
+		c.bytes -= linkBytes * (len(keys) - len(c.targets[t].pages))
+	}
 	if c.targets[t].count > 0 {
 		return
 	}
@@ -193,38 +210,45 @@ func (r Reach) selects(to string) bool {
 	return r.Shared
 }
 
-// selectTargets returns for each target whether r selects it. It returns nil if r selects none.
-func (c *catalog) selectTargets(r Reach) (selected []bool) {
+// selectTargets returns for each target whether r selects it, and a part of c.pages that has all selected messages. It
+// returns nil if r selects no target.
+func (c *catalog) selectTargets(r Reach) (selected []bool, pages map[record.Sequence][]catalogEntry) {
+	if r.Queue == "" {
+		for _, target := range c.targets {
+			selected = append(selected, target.count > 0)
+		}
+		return selected, c.pages
+	}
 	consider := func(to string, t uint32) {
-		if r.selects(to) {
-			if selected == nil {
-				selected = make([]bool, len(c.targets))
-			}
-			selected[t] = true
+		if !r.selects(to) {
+			return
+		}
+		if selected == nil {
+			selected, pages = make([]bool, len(c.targets)), map[record.Sequence][]catalogEntry{}
+		}
+		selected[t] = true
+		for _, first := range c.targets[t].pages {
+			pages[first] = c.pages[first]
 		}
 	}
-	candidates := c.byName
-	if r.Queue != "" {
-		candidates = c.composites
-		to := destination.QueueNamed(r.Queue).String()
-		if t, found := c.byName[to]; found {
-			consider(to, t)
-		}
-	}
-	for to, t := range candidates {
+	to := destination.QueueNamed(r.Queue).String()
+	if t, found := c.byName[to]; found {
 		consider(to, t)
 	}
-	return selected
+	for to, t := range c.composites {
+		consider(to, t)
+	}
+	return selected, pages
 }
 
 // find returns the messages that may match a filter, in ascending order. The result is exact unless the filter has an ID.
 func (c *catalog) find(filter Filter) (found []record.Sequence) {
-	selected := c.selectTargets(filter.reach())
+	selected, pages := c.selectTargets(filter.reach())
 	if selected == nil {
 		return nil
 	}
 	idHash := hashID(filter.ID)
-	for first, page := range c.pages {
+	for first, page := range pages {
 		for _, e := range page {
 			if (filter.ID == "" || e.idHash == idHash) && selected[e.target] && filter.includesDue(e.due) {
 				found = append(found, first+record.Sequence(e.offset))
@@ -237,7 +261,7 @@ func (c *catalog) find(filter Filter) (found []record.Sequence) {
 
 // earliest returns the first n selected messages that follow a key, in the order of delivery. n must be positive.
 func (c *catalog) earliest(r Reach, after dueKey, n int) (keys []dueKey) {
-	selected := c.selectTargets(r)
+	selected, pages := c.selectTargets(r)
 	if selected == nil {
 		return nil
 	}
@@ -246,7 +270,7 @@ func (c *catalog) earliest(r Reach, after dueKey, n int) (keys []dueKey) {
 		slices.SortFunc(keys, dueKey.compare)
 		keys, trimmed = keys[:min(n, len(keys))], true
 	}
-	for first, page := range c.pages {
+	for first, page := range pages {
 		for _, e := range page {
 			key := dueKey{e.due, first + record.Sequence(e.offset)}
 			if !selected[e.target] || key.compare(after) <= 0 || (trimmed && key.compare(keys[n-1]) > 0) {
@@ -271,12 +295,12 @@ type Total struct {
 
 // totals counts the selected messages. The result has no particular order.
 func (c *catalog) totals(r Reach) (list []Total) {
-	selected := c.selectTargets(r)
+	selected, pages := c.selectTargets(r)
 	if selected == nil {
 		return nil
 	}
 	next := make([]int64, len(c.targets))
-	for _, page := range c.pages {
+	for _, page := range pages {
 		for _, e := range page {
 			if next[e.target] == 0 || e.due < next[e.target] {
 				next[e.target] = e.due

@@ -66,5 +66,27 @@ func TestCatalogMatchesAList(t *testing.T) {
 	for seq := range stored {
 		c.remove(seq)
 	}
-	require.Equal(t, entryBytes+pageBytes+targetBytes, c.bytes)
+	require.Equal(t, entryBytes+pageBytes+targetBytes+linkBytes, c.bytes)
+}
+
+// A search for one queue reads only the pages of its messages, also after a recurring message has passed through many pages.
+func TestCatalogSearchesOnlyThePagesOfAQueue(t *testing.T) {
+	var c catalog
+	add := func(to string) record.Sequence {
+		c.add(catalogItem{dueKey: dueKey{1, c.next}, to: to})
+		return c.next - 1
+	}
+	recurring := add("/queue/q")
+	for range 10 {
+		for range pageLength {
+			add("/queue/other")
+		}
+		previous := recurring
+		recurring = add("/queue/q")
+		c.remove(previous)
+
+		_, pages := c.selectTargets(Including("q"))
+		require.LessOrEqual(t, len(pages), 2)
+		require.Equal(t, []record.Sequence{recurring}, c.find(Filter{Queue: "q"}))
+	}
 }
