@@ -22,9 +22,9 @@ func (sc *Scheduler) Totals(ctx context.Context, r Reach) (list []Total, complet
 	return sc.catalog.totals(r), sc.catalog.isComplete(), nil
 }
 
-// ForEachIn is like [Scheduler.ForEach] for the selected messages. It reads no other messages, unless there are too many for
-// the catalog. ctx limits only the wait while a new leader reads the messages. Errors: ErrClosed, and errors from ctx,
-// the index and the log.
+// ForEachIn is like [Scheduler.ForEach] for the selected messages. It reads other messages only if there are too many for
+// the catalog, or if it continues a list that has most of all messages. ctx limits only the wait while a new leader reads
+// the messages. Errors: ErrClosed, and errors from ctx, the index and the log.
 func (sc *Scheduler) ForEachIn(ctx context.Context, r Reach, after index.Due, f func(index.Due, Scheduled) bool) error {
 	if r.Queue == "" {
 		return sc.ForEach(after, f)
@@ -34,8 +34,8 @@ func (sc *Scheduler) ForEachIn(ctx context.Context, r Reach, after index.Due, f 
 		if err := sc.awaitCatalog(ctx); err != nil {
 			return err
 		}
-		keys, complete := sc.earliestKeys(r, dueKey{after.Deadline, after.Sequence}, batch)
-		if !complete {
+		keys, ok := sc.earliestKeys(r, dueKey{after.Deadline, after.Sequence}, batch)
+		if !ok {
 			return sc.ForEach(after, func(d index.Due, s Scheduled) bool { return !r.selects(s.Plan.To) || f(d, s) })
 		}
 		if len(keys) == 0 {
@@ -55,11 +55,14 @@ func (sc *Scheduler) ForEachIn(ctx context.Context, r Reach, after index.Due, f 
 	}
 }
 
-// earliestKeys calls catalog.earliest if the catalog is complete.
-func (sc *Scheduler) earliestKeys(r Reach, after dueKey, n int) (keys []dueKey, complete bool) {
+// earliestKeys calls catalog.earliest. ok is false if the caller must scan the index instead: the catalog is incomplete, or
+// a pass over it for each further batch would cost more than reading the other messages once.
+func (sc *Scheduler) earliestKeys(r Reach, after dueKey, n int) (keys []dueKey, ok bool) {
 	sc.catalog.mu.Lock()
 	defer sc.catalog.mu.Unlock()
-	if !sc.catalog.isComplete() {
+	t, found := sc.catalog.byName[destination.QueueNamed(r.Queue).String()]
+	hasMost := found && r.Alone && 2*sc.catalog.targets[t].count > sc.catalog.count
+	if !sc.catalog.isComplete() || (hasMost && after != dueKey{}) {
 		return nil, false
 	}
 	return sc.catalog.earliest(r, after, n), true
