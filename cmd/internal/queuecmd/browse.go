@@ -40,7 +40,7 @@ The commands export, purge, move and retry select messages with the same flags.`
 			if !cli.WantsJSON(cmd) {
 				return browse(cmd, admin, queue, f, func(m adminapi.Message) error { return printMessage(cmd.OutOrStdout(), m) })
 			}
-			array := jsonArray{cmd: cmd}
+			array := jsonArray[adminapi.Message]{cmd: cmd}
 			if err := browse(cmd, admin, queue, f, array.add); err != nil {
 				return err // the array has no end, so that no reader takes it for the whole queue
 			}
@@ -56,14 +56,14 @@ The commands export, purge, move and retry select messages with the same flags.`
 	return c
 }
 
-// A jsonArray prints messages as one indented array, without keeping them in memory.
-type jsonArray struct {
+// A jsonArray prints values as one indented array, without keeping them in memory.
+type jsonArray[T any] struct {
 	cmd     *cobra.Command
 	started bool
 }
 
-func (a *jsonArray) add(m adminapi.Message) error {
-	element, err := json.MarshalIndent(m, "  ", "  ")
+func (a *jsonArray[T]) add(v T) error {
+	element, err := json.MarshalIndent(v, "  ", "  ")
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,9 @@ func (a *jsonArray) add(m adminapi.Message) error {
 	return err
 }
 
-func (a *jsonArray) end() error {
+func (a *jsonArray[T]) end() error {
 	if !a.started {
-		return cli.PrintList(a.cmd, []adminapi.Message{}, nil)
+		return cli.PrintList(a.cmd, []T{}, nil)
 	}
 	_, err := io.WriteString(a.cmd.OutOrStdout(), "\n]\n")
 	return err

@@ -64,80 +64,88 @@ not use up its repeat count.`,
 	return c
 }
 
-// listSchedules prints at most count schedules, or all if count is 0. It omits the message bodies if the
-// user's role may not read them.
-func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int) error {
-	list, more, err := fetchSchedules(cmd.Context(), admin, request, count)
-	if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
-		request.Body = 0
-		list, more, err = fetchSchedules(cmd.Context(), admin, request, count)
-		if err == nil && len(list) > 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
+// listSchedules prints at most count schedules, or all if count is 0. It keeps only one page in memory.
+func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int) (err error) {
+	var more bool
+	if cli.WantsJSON(cmd) {
+		array := jsonArray[adminapi.Schedule]{cmd: cmd}
+		more, err = forEachSchedule(cmd, admin, request, count, func(s adminapi.Schedule) error {
+			s.Destination = destination.EscapeInput(s.Destination)
+			return array.add(s)
+		})
+		if err == nil { // otherwise the array has no end, so that no reader takes it for the whole list
+			err = array.end()
 		}
+	} else {
+		more, err = printScheduleTable(cmd, admin, request, count)
 	}
-	if err != nil {
-		return err
-	}
-
-	for i := range list {
-		list[i].ID = escape.Argument(list[i].ID)
-		if cli.WantsJSON(cmd) {
-			list[i].Destination = destination.EscapeInput(list[i].Destination)
-		}
-	}
-	row := func(s adminapi.Schedule) string { return scheduleRow(s, admin.Now()) }
-	err = cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY", row)
-	if err != nil {
-		return err
-	}
-	if !cli.WantsJSON(cmd) {
-		printWaiting(cmd.OutOrStdout(), list)
-	}
-	if more {
+	if more && err == nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "more schedules exist; use --count 0 to list all")
 	}
-	return nil
+	return err
 }
 
-// printWaiting prints each reason why listed schedules wait, once per destination.
-func printWaiting(w io.Writer, list []adminapi.Schedule) {
-	printed := map[string]bool{}
-	for _, s := range list {
-		line := cli.Row("Waiting for %s: %s", destination.Display(s.Destination), s.Waiting)
-		if s.Waiting == "" || printed[line] {
+// printScheduleTable prints the schedules, and then each reason why they wait, once per destination. A long table is
+// aligned in parts.
+func printScheduleTable(cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int) (more bool, err error) {
+	const partBytes = 1 << 20
+	t := textfmt.NewTable(cmd.OutOrStdout())
+	fmt.Fprintln(t, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY")
+	var reasons []string
+	seen := map[string]bool{}
+	more, err = forEachSchedule(cmd, admin, request, count, func(s adminapi.Schedule) error {
+		if s.Waiting != "" {
+			line := cli.Row("Waiting for %s: %s", destination.Display(s.Destination), s.Waiting)
+			if !seen[line] {
+				seen[line], reasons = true, append(reasons, line)
+			}
+		}
+		fmt.Fprintln(t, scheduleRow(s, admin.Now()))
+		if t.Len() < partBytes {
+			return nil
+		}
+		return t.Flush()
+	})
+	if err == nil {
+		err = t.Flush()
+	}
+	if err == nil && reasons != nil {
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", strings.Join(reasons, "\n"))
+	}
+	return more, err
+}
+
+// forEachSchedule calls show for at most count schedules, or for all if count is 0, and reports whether more exist. It passes
+// each ID as an argument. It omits the message bodies if the user's role may not read them.
+func forEachSchedule(
+	cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int, show func(adminapi.Schedule) error,
+) (more bool, err error) {
+	for shown := 0; ; {
+		request.Limit = adminapi.BrowseLimitMax
+		if count > 0 {
+			request.Limit = min(request.Limit, count-shown)
+		}
+		page, err := admin.Schedules(cmd.Context(), request)
+		if errors.Is(err, adminapi.ErrDenied) && request.Body > 0 { // the view role may list schedules without their bodies
+			request.Body = 0
 			continue
 		}
-		if len(printed) == 0 {
-			fmt.Fprintln(w)
-		}
-		printed[line] = true
-		fmt.Fprintln(w, line)
-	}
-}
-
-// fetchSchedules returns at most the given number of schedules, and reports whether more exist.
-// Zero means no limit.
-func fetchSchedules(
-	ctx context.Context,
-	admin *adminapi.Client,
-	request adminapi.ListSchedules,
-	limit int,
-) ([]adminapi.Schedule, bool, error) {
-	var list []adminapi.Schedule
-	for {
-		request.Limit = adminapi.BrowseLimitMax
-		if limit > 0 {
-			request.Limit = min(request.Limit, limit-len(list))
-		}
-		page, err := admin.Schedules(ctx, request)
 		if err != nil {
-			return nil, false, err
+			return false, err
 		}
-		list = append(list, page.Schedules...)
+		if shown == 0 && len(page.Schedules) > 0 && request.Body == 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
+		}
+		for _, s := range page.Schedules {
+			s.ID = escape.Argument(s.ID)
+			if err := show(s); err != nil {
+				return false, err
+			}
+		}
+		shown += len(page.Schedules)
 		request.After = page.Next
-		more := page.Next != ""
-		if !more || len(list) == limit {
-			return list, more, nil
+		if page.Next == "" || (count > 0 && shown == count) {
+			return page.Next != "", nil
 		}
 	}
 }
