@@ -90,3 +90,19 @@ func TestCatalogSearchesOnlyThePagesOfAQueue(t *testing.T) {
 		require.Equal(t, []record.Sequence{recurring}, c.find(Filter{Queue: "q"}))
 	}
 }
+
+// After the deletion of a queue, the first scheduled message can have any sequence number.
+func TestCompleteCatalogFollowsAGapInTheSequence(t *testing.T) {
+	sc := &Scheduler{}
+	sc.catalog.next = 1
+	sc.NoteStored(500, &record.Message{})
+	sc.NoteApplied()
+	require.True(t, sc.catalog.isComplete())
+	require.Equal(t, uint64(1), sc.catalog.count)
+
+	sc = &Scheduler{}
+	sc.catalog.next, sc.catalog.reported = 1, 400 // the catalog lacks stored messages
+	sc.NoteStored(500, &record.Message{})
+	sc.NoteApplied()
+	require.False(t, sc.catalog.isComplete())
+}

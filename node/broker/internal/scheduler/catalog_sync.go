@@ -51,8 +51,10 @@ func (sc *Scheduler) NoteApplied() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, item := range c.added {
+		// The first sequence number is not 1 if a queue has been deleted before.
+		isNext := item.seq == c.next || (c.next > 0 && c.isComplete() && item.seq > c.next)
 		c.reported = item.seq + 1
-		if item.seq == c.next && !c.isFull() {
+		if isNext && !c.isFull() {
 			c.add(item)
 		}
 	}
