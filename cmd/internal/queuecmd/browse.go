@@ -40,9 +40,12 @@ The commands export, purge, move and retry select messages with the same flags.`
 			if !cli.WantsJSON(cmd) {
 				return browse(cmd, admin, queue, f, func(m adminapi.Message) error { return printMessage(cmd.OutOrStdout(), m) })
 			}
-			array := jsonArray[adminapi.Message]{cmd: cmd}
-			if err := browse(cmd, admin, queue, f, array.add); err != nil {
+			array := jsonArray{cmd: cmd}
+			if err := browse(cmd, admin, queue, f, func(m adminapi.Message) error { return array.add(m) }); err != nil {
 				return err // the array has no end, so that no reader takes it for the whole queue
+			}
+			if !array.started {
+				return cli.PrintList(cmd, []adminapi.Message{}, nil)
 			}
 			return array.end()
 		}),
@@ -57,12 +60,12 @@ The commands export, purge, move and retry select messages with the same flags.`
 }
 
 // A jsonArray prints values as one indented array, without keeping them in memory.
-type jsonArray[T any] struct {
+type jsonArray struct {
 	cmd     *cobra.Command
 	started bool
 }
 
-func (a *jsonArray[T]) add(v T) error {
+func (a *jsonArray) add(v any) error {
 	element, err := json.MarshalIndent(v, "  ", "  ")
 	if err != nil {
 		return err
@@ -77,10 +80,8 @@ func (a *jsonArray[T]) add(v T) error {
 	return err
 }
 
-func (a *jsonArray[T]) end() error {
-	if !a.started {
-		return cli.PrintList(a.cmd, []T{}, nil)
-	}
+// end closes an array that has started.
+func (a *jsonArray) end() error {
 	_, err := io.WriteString(a.cmd.OutOrStdout(), "\n]\n")
 	return err
 }

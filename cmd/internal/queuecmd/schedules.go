@@ -68,12 +68,14 @@ not use up its repeat count.`,
 func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int) (err error) {
 	var more bool
 	if cli.WantsJSON(cmd) {
-		array := jsonArray[adminapi.Schedule]{cmd: cmd}
+		array := jsonArray{cmd: cmd}
 		more, err = forEachSchedule(cmd, admin, request, count, func(s adminapi.Schedule) error {
 			s.Destination = destination.EscapeInput(s.Destination)
 			return array.add(s)
 		})
-		if err == nil { // otherwise the array has no end, so that no reader takes it for the whole list
+		if err == nil && !array.started {
+			err = cli.PrintList(cmd, []adminapi.Schedule{}, nil)
+		} else if err == nil { // otherwise the array has no end, so that no reader takes it for the whole list
 			err = array.end()
 		}
 	} else {
