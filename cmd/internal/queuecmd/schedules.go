@@ -28,7 +28,7 @@ func ScheduleCommands() []*cobra.Command {
 }
 
 func scheduleListCommand() *cobra.Command {
-	var operator cli.OperatorFlags
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	request := adminapi.ListSchedules{Body: scheduleBody}
 	var count int
 	c := &cobra.Command{
