@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"baton/node/broker/internal/dispatch"
@@ -11,6 +12,7 @@ import (
 type Gate struct {
 	hub      *dispatch.Hub
 	unrouted atomic.Uint64 // messages dropped by forward-only routes
+	routers  sync.Pool     // unused routers of commits
 }
 
 // NewGate returns the gate for a hub.

@@ -75,9 +75,13 @@ const (
 	InMemoryOnly       // for an XA commit, whose prepare has stored the other copies
 )
 
-// NewCommit returns a commit for the current subscriptions. The caller must call Restart after the last send.
+// NewCommit returns a commit for the current subscriptions. The caller must call Restart after the last send, and
+// should call Release afterwards.
 func (g *Gate) NewCommit(scope Scope) Commit {
-	r := NewRouter(g, nil)
+	r, isReused := g.routers.Get().(*Router)
+	if !isReused {
+		r = NewRouter(g, nil)
+	}
 	r.env.view = g.hub.Durables.NewView()
 	r.inMemoryOnly = scope == InMemoryOnly
 	return Commit{Router: r, subscribers: g.hub.CurrentSubscribers()}
@@ -122,6 +126,14 @@ func (c *Commit) Publishes() bool { return len(c.staged.Published) > 0 }
 func (c *Commit) Restart() (mustRepeat bool) {
 	c.Reset()
 	return c.view().Restart()
+}
+
+// Release lets a later commit reuse the router. The commit must not be used afterwards.
+func (c *Commit) Release() {
+	c.from = nil
+	c.env.view = nil
+	c.gate.routers.Put(c.Router)
+	c.Router = nil
 }
 
 // view returns the subscriptions of a Commit. It is nil for any other router.

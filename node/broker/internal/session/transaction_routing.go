@@ -35,6 +35,7 @@ func (s *Session) addUnrouted(t *transaction, to []destination.Destination, m *r
 // a message without a receiver does not count. This check only keeps a transaction that cannot commit from filling the spool.
 func (t *transaction) countExcess(send fanout.Unrouted, n int) error {
 	commit := t.core.gate.NewCommit(fanout.AllCopies)
+	defer commit.Release()
 	defer commit.Restart()
 	err := commit.Resolve(&send)
 	if err == nil && commit.HasReceiver() {
@@ -93,6 +94,9 @@ func (t *transaction) route(ctx context.Context, scope fanout.Scope) (*routedSen
 			return t.chargeCopies(r, n, scope)
 		})
 		mustRepeat = commit.Restart() && err == nil
+		if !mustRepeat {
+			commit.Release()
+		}
 		if err == nil && !mustRepeat {
 			return r, nil
 		}
