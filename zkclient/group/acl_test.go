@@ -81,7 +81,7 @@ func testRotation(t *testing.T, addr string) {
 
 	leaderClient.SetPasswords(zkclient.Passwords{newPassword})
 	e.restrict(leader, newPassword)
-	require.NoError(t, follower.WriteProgress(ctx, group.ProgressData{}, -1))
+	require.NoError(t, follower.WriteProgress(ctx, group.ProgressData{}, group.ZnodeVersion{}))
 	e.until(leader, "only the follower returns", holds(data("n1", 0), data("n2", 0)))
 	require.Eventually(t, func() bool { return len(e.membersSeenBy(leaderClient)) == 2 }, waitMax, poll)
 	e.requireACL(leaderClient, path.Dir(e.path), onlyNew)

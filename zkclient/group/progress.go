@@ -12,8 +12,12 @@ import (
 
 const progressName = "progress"
 
-// noZnodeVersion is the version that this package reports for a znode that does not exist.
-const noZnodeVersion = -1
+// ZnodeVersion identifies the state of a znode for a conditional write. The zero value means that the
+// znode does not exist.
+type ZnodeVersion struct {
+	exists bool
+	number int32 // ZooKeeper's counter, which wraps around to negative values
+}
 
 // LogEnd is the epoch of a log's last batch and the position after that batch.
 type LogEnd struct {
@@ -52,23 +56,17 @@ func DecodeProgress(b []byte) ProgressData {
 	return p
 }
 
-// ReadProgress returns the content and version of the progress znode. The version is -1 if the
+// ReadProgress returns the content and version of the progress znode. Both are zero if the
 // znode does not exist.
-func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
-	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.childPath(progressName))
-	if errors.Is(err, zkclient.ErrNoNode) {
-		return ProgressData{}, noZnodeVersion, nil
-	}
-	if err != nil {
-		return ProgressData{}, 0, err
-	}
-	return DecodeProgress(b), stat.Version, nil
+func (g *Group) ReadProgress(ctx context.Context) (ProgressData, ZnodeVersion, error) {
+	b, version, err := g.readChild(ctx, progressName)
+	return DecodeProgress(b), version, err
 }
 
 // WriteProgress replaces the progress znode if it has the given version, or creates it if the
-// version is -1. It returns zkclient.ErrVersion or zkclient.ErrNodeExists if another member wrote
+// version is zero. It returns zkclient.ErrVersion or zkclient.ErrNodeExists if another member wrote
 // first.
-func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32) error {
+func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version ZnodeVersion) error {
 	data, err := json.Marshal(p)
 	if err != nil {
 		return fmt.Errorf("encode progress: %w", err)
@@ -76,11 +74,25 @@ func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32
 	return g.writeChild(ctx, progressName, data, version)
 }
 
+// readChild returns the content and version of a persistent znode. Both are zero if the znode does
+// not exist.
+func (g *Group) readChild(ctx context.Context, name string) ([]byte, ZnodeVersion, error) {
+	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.childPath(name))
+	if errors.Is(err, zkclient.ErrNoNode) {
+		return nil, ZnodeVersion{}, nil
+	}
+	if err != nil {
+		return nil, ZnodeVersion{}, err
+	}
+	return b, ZnodeVersion{exists: true, number: stat.Version}, nil
+}
+
 // writeChild replaces a persistent znode that has the given version, or creates it if the version
-// is -1.
-func (g *Group) writeChild(ctx context.Context, name string, data []byte, version int32) error {
-	if version >= 0 {
-		_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(name), data, version)
+// is zero. One write in 2^32 is unconditional, because its number equals [zkclient.AnyVersion]. Each
+// member merges its own copy into the znode, so the next synchronization restores an overwritten entry.
+func (g *Group) writeChild(ctx context.Context, name string, data []byte, version ZnodeVersion) error {
+	if version.exists {
+		_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(name), data, version.number)
 		return err
 	}
 	if err := g.cfg.Client.CreateAll(ctx, g.cfg.Path); err != nil {

@@ -8,6 +8,9 @@ import (
 	"baton/zkclient"
 )
 
+// noZnodeVersion is the ClusterVersion of a [Snapshot] without a cluster znode.
+const noZnodeVersion = -1
+
 // Member describes one member znode.
 type Member struct {
 	Eid      string     `json:"eid"`      // election ID: the ten-digit suffix of the znode name

@@ -39,7 +39,7 @@ type Elections struct {
 // Group is the part of [group.Group] that [Elections] uses.
 type Group interface {
 	Snapshot() group.Snapshot
-	ReadProgress(ctx context.Context) (p group.ProgressData, version int32, err error)
+	ReadProgress(ctx context.Context) (p group.ProgressData, version group.ZnodeVersion, err error)
 	CreateCluster(ctx context.Context, c group.ClusterData) error
 	WriteCluster(ctx context.Context, c group.ClusterData, version int32) error
 }

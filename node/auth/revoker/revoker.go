@@ -87,8 +87,8 @@ type Config struct {
 // Group is the part of [group.Group] that a [Revoker] uses.
 type Group interface {
 	Snapshot() group.Snapshot
-	ReadRevocations(ctx context.Context) (data []byte, version int32, err error)
-	WriteRevocations(ctx context.Context, data []byte, version int32) error
+	ReadRevocations(ctx context.Context) (data []byte, version group.ZnodeVersion, err error)
+	WriteRevocations(ctx context.Context, data []byte, version group.ZnodeVersion) error
 }
 
 // Revoker enforces the revocation list, and synchronizes it with ZooKeeper and the local file.

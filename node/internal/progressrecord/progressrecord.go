@@ -66,8 +66,8 @@ type Config struct {
 // Group is the part of [group.Group] that a [Record] uses.
 type Group interface {
 	Snapshot() group.Snapshot
-	ReadProgress(ctx context.Context) (p group.ProgressData, version int32, err error)
-	WriteProgress(ctx context.Context, p group.ProgressData, version int32) error
+	ReadProgress(ctx context.Context) (p group.ProgressData, version group.ZnodeVersion, err error)
+	WriteProgress(ctx context.Context, p group.ProgressData, version group.ZnodeVersion) error
 }
 
 // Record holds the flushed positions of all members, and synchronizes them with ZooKeeper and with
