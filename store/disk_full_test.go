@@ -305,6 +305,28 @@ func TestBaseFileLeavesSpaceToSealEpoch(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+// A base file can be large, so the store releases its part of the META reserve at once.
+func TestBaseFileIsRetriedOnceOnFullDisk(t *testing.T) {
+	attempts := 0
+	fs := vfs.NewHook(vfstest.NewMem(), func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, ".base") {
+			attempts++
+			return vfs.ErrFull
+		}
+		return nil
+	})
+	s := openStore(t, store.Config{Dir: "/data", FS: fs, SegmentSize: 2 << 20})
+	for attempts == 0 {
+		b := record.NewBatch(64 << 10)
+		enqueue(b, "q1", "m", make([]byte, 60<<10))
+		end, err := s.Log().Append(1, s.Log().Positions().Append, b)
+		require.NoError(t, err)
+		require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+		require.NoError(t, s.Apply(end, nil))
+	}
+	require.Equal(t, 2, attempts)
+}
+
 // The index or another process can take all space that a seal leaves free.
 func TestSealsSucceedWhileReleasedSpaceIsTaken(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 64<<20)

@@ -192,11 +192,22 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 // epoch. A node that cannot save it cannot vote.
 func (s *Store) sealReserveBytes() int64 { return s.reserves.meta.target / 2 }
 
-// withReserve runs a small write. While the disk is full, it shrinks the META reserve by one step
-// and retries, until `keep` bytes are left. Other writers can therefore take only the space that the
-// write has needed. A write that fails on a full disk must have no effect.
-func (s *Store) withReserve(keep int64, write func() error) error {
-	err := write()
+// writeWithReserve writes a file other than META. If the disk is full, it releases the part of the META
+// reserve that is not set aside for seals, and retries once.
+func (s *Store) writeWithReserve(path string, data []byte) error {
+	err := vfs.WriteFile(s.cfg.FS, path, data)
+	if !vfs.IsFull(err) {
+		return err
+	}
+	s.useReserve(s.reserves.meta, s.sealReserveBytes()) // retry even if this frees nothing; a concurrent refill may have released space
+	return vfs.WriteFile(s.cfg.FS, path, data)
+}
+
+// saveMetaWithReserve writes META. While the disk is full, it shrinks the META reserve by one step
+// and retries, until the reserve is empty. Other writers can therefore take only the space that META
+// has needed.
+func (s *Store) saveMetaWithReserve(m Meta) error {
+	err := saveMeta(s.cfg.FS, s.cfg.Dir, m)
 	if !vfs.IsFull(err) {
 		return err
 	}
@@ -204,10 +215,10 @@ func (s *Store) withReserve(keep int64, write func() error) error {
 	size := s.reserves.meta.size
 	s.reserves.Unlock()
 	for {
-		size = max(keep, size-metaReserveStep)
+		size = max(keepNothing, size-metaReserveStep)
 		s.useReserve(s.reserves.meta, size) // retry even if this frees nothing; a concurrent refill may have released space
-		err = write()
-		if !vfs.IsFull(err) || size == keep {
+		err = saveMeta(s.cfg.FS, s.cfg.Dir, m)
+		if !vfs.IsFull(err) || size == keepNothing {
 			return err
 		}
 	}

@@ -119,7 +119,7 @@ func (s *Store) rewriteMeta() {
 	if s.meta.err != nil {
 		return
 	}
-	err := s.withReserve(keepNothing, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, s.Meta()) })
+	err := s.saveMetaWithReserve(s.Meta())
 	if err != nil {
 		s.cfg.Logger.Error("cannot restore the deleted META file", "dir", s.cfg.Dir, "error", err)
 		return

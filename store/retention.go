@@ -201,7 +201,7 @@ func (s *Store) writeStart(oldBase record.Position) error {
 	if removeErr := s.removeBaseFiles(obsolete); removeErr != nil {
 		return errors.Join(err, removeErr)
 	}
-	return s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) })
+	return s.writeWithReserve(path, data)
 }
 
 func (s *Store) isClosed() bool {

@@ -35,8 +35,7 @@ func (s *Store) writeBaseAtSegmentStart(ix *index.Index, at record.Position) {
 	existing, err := vfs.ReadFile(s.cfg.FS, path, baseLimit)
 	upToDate := err == nil && bytes.Equal(existing, data)
 	if !upToDate {
-		write := func() error { return vfs.WriteFile(s.cfg.FS, path, data) }
-		if err := s.withReserve(s.sealReserveBytes(), write); err != nil {
+		if err := s.writeWithReserve(path, data); err != nil {
 			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved",
 				"position", at,
 				"error", err)
