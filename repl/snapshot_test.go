@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -161,10 +162,10 @@ func (n *node) install(tk *sink) {
 
 // trimmed returns a leader that retains only the second half of its log, a follower in sync, and an
 // empty node.
-func trimmed(t testing.TB) (a, b, c *node) {
+func trimmed(t testing.TB, change ...func(*repl.LeaderConfig)) (a, b, c *node) {
 	t.Helper()
 	a, b, c = newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
-	a.lead(1, []*node{b, c}, sends(a))
+	a.lead(1, []*node{b, c}, append(change, sends(a))...)
 	b.follow(a, 1)
 	b.journal.wait(t, "in sync")
 	for i := range 20 {
@@ -335,12 +336,16 @@ func TestSnapshotTransferAborts(t *testing.T) {
 	// The follower's first write of the snapshot waits until resume is called.
 	for name, end := range map[string]func(a, c *node, resume func()){
 		"the follower is stopped": func(a, c *node, resume func()) {
+			go c.follower.Stop() // waits for the write
+			synctest.Wait()
 			resume()
-			c.follower.Stop()
+			<-c.follower.Done()
 		},
 		"the leader is stopped": func(a, c *node, resume func()) {
-			resume()
 			a.leader.Stop(nil)
+			resume()
+			synctest.Wait()
+			require.Nil(c.t, c.follower.Status().Snapshot, "the follower shows no transfer")
 		},
 		"a higher epoch was sealed": func(a, c *node, resume func()) {
 			require.NoError(c.t, c.Seal(2))
@@ -350,7 +355,8 @@ func TestSnapshotTransferAborts(t *testing.T) {
 		},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			a, _, c := trimmed(t)
+			// With a small window, most of the snapshot is still unsent while the write waits.
+			a, _, c := trimmed(t, func(cfg *repl.LeaderConfig) { cfg.Tracker.Window = 2000 })
 			begun := make(chan struct{})
 			once := sync.Once{}
 			gate := make(chan struct{})
@@ -362,6 +368,11 @@ func TestSnapshotTransferAborts(t *testing.T) {
 			c.follow(a, 1, receives(tk, c.snapshotEvents))
 			<-begun
 			end(a, c, func() { close(gate) })
+
+			a.journal.wait(t, "gave n3: ")
+			require.Zero(t, a.journal.count("gave n3: <nil>"), "the leader reports an error")
+			require.Zero(t, c.journal.count("snapshot received"))
+			require.False(t, tk.finished)
 		})
 	}
 }
