@@ -95,7 +95,7 @@ var columns = []component.Column{
 	{Title: "LESSON", Width: lessonWidth},
 	{Title: "ANSWERS", Width: 11},
 	{Title: "SCORE", Width: 5},
-	{Title: "LOST", Width: 4},
+	{Title: "LOST", Width: 6},
 	{Title: "OUTAGES", Width: 7},
 	{Title: "LAST", Width: 12},
 	{Title: "LEADER", Width: 6},
@@ -107,7 +107,7 @@ var columns = []component.Column{
 const lessonWidth = 17
 
 // maxTableWidth limits the width of the flexible column LOGIN.
-const maxTableWidth = 118
+const maxTableWidth = 120
 
 // seatCells returns the table row of a seat.
 func (m *Model) seatCells(s Seat) []string {
@@ -128,13 +128,6 @@ func (m *Model) seatCells(s Seat) []string {
 		return []string{number, login, t.Paint(style.Accent, "starting")}
 	}
 	_, role := page.HealthStyle(t, snap.Health)
-	lost := "0"
-	switch {
-	case snap.LossUnknown():
-		lost = "?"
-	case snap.Ledger.Lost > 0:
-		lost = t.Paint(style.Bad, snap.Ledger.LostText())
-	}
 	progress, answers, score := lessonCells(t, snap.Lesson)
 	return []string{
 		number,
@@ -143,13 +136,44 @@ func (m *Model) seatCells(s Seat) []string {
 		progress,
 		answers,
 		score,
-		lost,
+		lostCell(t, snap),
 		fmt.Sprint(len(snap.Outages)),
 		describeLastOutage(snap),
 		snap.Leader,
 		fmt.Sprint(snap.Epoch),
 		fmt.Sprint(s.BasePort),
 	}
+}
+
+// lostCell returns the number of lost messages in the cluster that a seat shows. If the current run has lost none, it
+// returns the result of the lesson's first run.
+func lostCell(t style.Theme, snap *data.Snapshot) string {
+	switch {
+	case snap.LossUnknown():
+		return "?"
+	case snap.Ledger.Lost > 0:
+		return t.Paint(style.Bad, snap.Ledger.LostText())
+	}
+	return cmp.Or(firstRunLoss(t, snap.Lesson), "0")
+}
+
+// firstRunLoss returns the number of messages that a lesson has lost under its weak sync mode. It returns "" if
+// the lesson is nil, compares no sync modes, or has not counted yet.
+func firstRunLoss(t style.Theme, l *data.Lesson) string {
+	if l == nil {
+		return ""
+	}
+	i := slices.IndexFunc(l.Steps, func(s data.LessonStep) bool { return len(s.Results) > 0 })
+	if i < 0 {
+		return ""
+	}
+	switch result := l.Steps[i].Results[0]; {
+	case result.LossUnknown:
+		return "?"
+	case result.Lost > 0:
+		return t.Paint(style.Bad, component.Grouped(result.Lost))
+	}
+	return "0"
 }
 
 // describeLastOutage formats the duration of the newest outage. It returns "" if there was none.
@@ -165,6 +189,7 @@ func describeLastOutage(s *data.Snapshot) string {
 }
 
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.
+// Between lessons, the progress is the loss that the last lesson has counted, if any.
 func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string) {
 	if l == nil || l.Name == "" && len(l.Earlier) == 0 {
 		return "", "", ""
@@ -173,7 +198,10 @@ func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string
 	score = fmt.Sprintf("%d/%d", right, asked)
 	switch {
 	case l.Name == "":
-		return "", "", score
+		if lost := firstRunLoss(t, &l.Earlier[len(l.Earlier)-1]); lost != "" {
+			progress = "last: " + lost + " lost"
+		}
+		return progress, "", score
 	case l.Passed(): // a check mark would look like a grade
 		progress = "done"
 	case l.Failed != "" || l.Step >= len(l.Steps):

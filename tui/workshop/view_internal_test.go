@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/runreport"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/tuitest"
@@ -19,6 +20,34 @@ func TestTableShowsTheLossThatTheSeatShows(t *testing.T) {
 	require.Equal(t, "?", m.seatCells(seat)[lost])
 	seat.Snapshot.Ledger = data.Ledger{OK: true, Lost: 13}
 	require.Equal(t, "13", m.seatCells(seat)[lost])
+}
+
+// The second run of a lesson that compares sync modes starts the message counts again at zero.
+func TestTableShowsTheLossOfASyncModeLesson(t *testing.T) {
+	weak := runreport.SyncResult{Sync: "local_disk", Lost: 1485}
+	partition := data.Lesson{Name: "partition", Step: 2, Steps: []data.LessonStep{
+		{Results: runreport.SyncResults{weak}},
+		{Results: runreport.SyncResults{weak, {Sync: "quorum_disk"}}},
+	}}
+	seat := Seat{Number: 1, Login: "ann", Connected: true, Snapshot: tuitest.MustState("healthy")}
+	var m Model
+	row := func() string {
+		table := component.Table{Columns: columns, Rows: [][]string{m.seatCells(seat)}}
+		return table.Render(m.cfg.Theme, 78, 2)[1]
+	}
+
+	seat.Snapshot.Lesson = &partition
+	require.Regexp(t, `partition done +0/0 +1 485 *$`, row())
+	seat.Snapshot.Ledger.Lost = 3
+	require.Regexp(t, ` 3 *$`, row(), "a loss in the current run comes first")
+	seat.Snapshot.Ledger.Lost = 0
+
+	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{partition}}
+	require.Regexp(t, `last: 1 485 lost +0/0 +0 *$`, row(), "LOST describes the participant's own cluster again")
+
+	partition.Steps[0].Results = runreport.SyncResults{{LossUnknown: true}}
+	seat.Snapshot.Lesson = &partition
+	require.Regexp(t, ` \? *$`, row())
 }
 
 func TestScoreStaysBetweenLessons(t *testing.T) {
