@@ -153,7 +153,7 @@ func (s *Sim) resumeProcess(p *process) {
 	s.tracef("%s resumes", p.node.id)
 	sess := p.zk.session
 	if sess != nil && s.zk.isAlive(sess) {
-		sess.cut = false
+		sess.cut = sess.cut && !p.zk.isReachable() // the session timeout continues during a partition
 	} else if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
 		p.held = append(p.held, p.zk.onDisconnect)
 	} else {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,19 @@ func TestLiveness(t *testing.T) {
 	}
 	sum.log(t)
 	require.Greater(t, sum.outages[3].Incidents+sum.outages[5].Incidents, 2*sum.runs)
+}
+
+func TestSessionExpiresIfAPauseEndsDuringAPartition(t *testing.T) {
+	expired := false
+	trace := func(line string) { expired = expired || strings.HasSuffix(line, " expires") }
+	c := sim.NewScenario(sim.Config{Seed: 1, Replicas: 3, Policy: quorum.Default, Trace: trace})
+	for _, command := range []string{"cut-zookeeper n1", "pause n1", "continue n1"} {
+		c.Do(command)
+		c.Run(500 * time.Millisecond)
+	}
+	require.False(t, expired)
+	c.Run(5 * time.Second)
+	require.True(t, expired)
 }
 
 // Two of five nodes stall, and a third is listed in ZooKeeper but cannot seal.
