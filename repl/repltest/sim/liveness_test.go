@@ -34,6 +34,11 @@ func TestSessionExpiresIfAPauseEndsDuringAPartition(t *testing.T) {
 	require.True(t, expired)
 }
 
+// In this run, a node resumes after its session has expired, and tries to start an election from its old view.
+func TestWriteOfAnExpiredSessionStartsNoElection(t *testing.T) {
+	require.Empty(t, sim.Run(sim.Config{Seed: 589818456151291, Liveness: true}).Violation)
+}
+
 // Two of five nodes stall, and a third is listed in ZooKeeper but cannot seal.
 func TestLeaderSitsOutWhileAVoterCannotSeal(t *testing.T) {
 	c, old, _ := startBusy(t, 1, 5)

@@ -464,16 +464,16 @@ func (w *clusterWrite) send() {
 		w.retry()
 		return
 	}
-	generation := c.generation
-	s.after(c.delay(), func() { w.execute(generation) }) // the request stays in flight even if the process dies
+	generation, sess := c.generation, c.session
+	s.after(c.delay(), func() { w.execute(generation, sess) }) // the request stays in flight even if the process dies
 }
 
 // execute runs an attempt on the server. generation is the value of zookeeper.generation when the request was sent. If
-// it differs, ZooKeeper was wiped or rolled back, which breaks the connection.
-func (w *clusterWrite) execute(generation int) {
+// it differs, ZooKeeper was wiped or rolled back, which breaks the connection. sess is the session that sent the request.
+func (w *clusterWrite) execute(generation int, sess *session) {
 	c := w.client
 	s := c.proc.node.sim
-	hasExpired := c.session == nil || !c.server.isAlive(c.session) // the server has then closed the connection
+	hasExpired := sess == nil || !c.server.isAlive(sess) // the server has then closed the connection
 	if !c.isReachable() || c.server.generation != generation || hasExpired {
 		if !w.replyLost {
 			w.replyLost = s.chance(1, 2) // the client cannot always tell a lost request from a lost reply
