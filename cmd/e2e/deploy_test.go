@@ -156,7 +156,7 @@ func requireMetricsExist(t *testing.T, source, text string) {
 	}
 }
 
-// A node reports its readiness on NOTIFY_SOCKET.
+// A node extends its start timeout and then reports its readiness on NOTIFY_SOCKET.
 func TestNodeNotifiesServiceManager(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	path := filepath.Join(t.TempDir(), "notify")
@@ -168,9 +168,11 @@ func TestNodeNotifiesServiceManager(t *testing.T) {
 		"--listen-stomp", "127.0.0.1:0", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0")
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
 	b := make([]byte, 100)
-	n, err := c.Read(b)
-	require.NoError(t, err)
-	require.Equal(t, "READY=1", string(b[:n]))
+	for _, want := range []string{"EXTEND_TIMEOUT_USEC=86400000000", "READY=1"} {
+		n, err := c.Read(b)
+		require.NoError(t, err)
+		require.Equal(t, want, string(b[:n]))
+	}
 }
 
 // A queue alarm appears in the status, the queue list and the metrics.

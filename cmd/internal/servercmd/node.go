@@ -236,6 +236,7 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	if err != nil {
 		return startupError(err)
 	}
+	_ = extendSystemdTimeout(maxStartTime) // the notice of readiness reports an unusable socket
 	n, err := node.Start(cfg)
 	if err != nil {
 		return startupError(err)

@@ -1,9 +1,20 @@
 package servercmd
 
 import (
+	"fmt"
 	"net"
 	"os"
+	"time"
 )
+
+// maxStartTime is how long systemd lets a node open its store. The node may have to rebuild its index from the
+// whole log, and a restart would only delay that work.
+const maxStartTime = 24 * time.Hour
+
+// extendSystemdTimeout asks systemd to wait at least d from now before the start times out.
+func extendSystemdTimeout(d time.Duration) error {
+	return notifySystemd(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", d.Microseconds()))
+}
 
 // notifySystemd sends a state such as "READY=1" with the sd_notify protocol. It does nothing if
 // NOTIFY_SOCKET is not set.
