@@ -60,6 +60,21 @@ func SetCurrentContext(name string) error {
 	return atomicfile.WriteFile(filepath.Join(dir, currentContextFile), []byte(name+"\n"))
 }
 
+// ClusterDirName is the name of the file in a context that holds the absolute path of the cluster directory.
+// The file is optional.
+const ClusterDirName = "cluster-dir"
+
+// ClusterDirOf returns the directory from which the named context was created, or "" if that is unknown.
+// The directory may have been moved since.
+func ClusterDirOf(context string) string {
+	dir, err := ClustersDir()
+	if err != nil || context == "" {
+		return ""
+	}
+	path, _ := os.ReadFile(filepath.Join(dir, context, ClusterDirName))
+	return strings.TrimSuffix(string(path), "\n")
+}
+
 // ClusterFlag is the name of the flag that selects a context.
 const ClusterFlag = "cluster"
 

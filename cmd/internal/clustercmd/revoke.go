@@ -32,6 +32,10 @@ user/NAME or node/NAME, or name the directory DIR as for baton cert issue. To
 revoke a single certificate, use --file or --serial. A revocation is permanent,
 and does not change the user's password.
 
+The certificate of NAME in the cluster directory is also revoked by its serial
+number, in case the clock of its issuer was ahead. Without DIR, the command looks
+where baton cluster init created the context, in the current directory, and near --ca.
+
 Nodes close the connections that use a revoked certificate. The command needs no
 leader. It succeeds after all running members have confirmed the revocation. A
 member that is down applies the revocation when it connects to ZooKeeper.`,
@@ -43,7 +47,11 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 			if err != nil {
 				return err
 			}
-			return runRevocation(cmd, &operator, req, force.set)
+			dir := ""
+			if len(args) == 2 {
+				dir = args[0]
+			}
+			return runRevocation(cmd, &operator, req, dir, force.set)
 		},
 	}
 	c.Flags().StringVar(&file, "file", "", "revoke only the certificate in this PEM `file`")
@@ -56,8 +64,8 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 }
 
 // runRevocation asks for confirmation, sends the revocation to the nodes, and prints the result. The text
-// of the confirmation comes from a dry run on the nodes.
-func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi.Revoke, force bool) error {
+// of the confirmation comes from a dry run on the nodes. dir is the argument DIR, or "".
+func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi.Revoke, dir string, force bool) error {
 	cluster, err := operator.Discover(cmd.Context())
 	if err != nil {
 		return err
@@ -81,10 +89,21 @@ func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi
 		return err
 	}
 	revoked, err := send(cmd.Context(), req)
+	note := ""
+	if req.Serial == "" && len(revoked.Enforced) > 0 { // also if some nodes have not confirmed the revocation
+		name := clusterName(cluster)
+		dirs := []string{dir}
+		if dir == "" {
+			dirs = clusterDirs(&operator.Target, name)
+		}
+		var serialErr error
+		note, serialErr = revokeSerials(cmd.Context(), send, revoked.Entry, findCertificates(dirs, name, revoked.Entry))
+		err = errors.Join(err, serialErr)
+	}
 	if err != nil {
 		return err
 	}
-	note := describeInUse(revoked, "\n")
+	note += describeInUse(revoked, "\n")
 	if len(revoked.Offline) > 0 {
 		offline := strings.Join(revoked.Offline, ", ")
 		note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
@@ -127,9 +146,9 @@ func parseRevocation(args []string, serial, file string) (req adminapi.Revoke, e
 			return req, cli.UsageError("--serial: %w", err)
 		}
 	case file != "":
-		return readRevocation(file)
+		req, _, err = readRevocation(file)
 	case len(args) == 2: // DIR NAME revokes all certificates of the holder, so the serial number is cleared
-		req, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
+		req, _, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
 		req.Serial = ""
 		req.Expires = time.Time{}
 	case strings.Contains(args[0], "/"):
@@ -155,22 +174,22 @@ func sortedExcept(ids, omit []string) []string {
 	return slices.Compact(kept)
 }
 
-// readRevocation returns the request that revokes the certificate in a file.
-func readRevocation(file string) (req adminapi.Revoke, err error) {
+// readRevocation returns the request that revokes the certificate in a file, and that certificate.
+func readRevocation(file string) (req adminapi.Revoke, cert revocation.Certificate, err error) {
 	data, err := cli.ReadFile(file)
 	if err != nil {
-		return req, cli.UsageError("cannot read the certificate: %w", err)
+		return req, cert, cli.UsageError("cannot read the certificate: %w", err)
 	}
 	leaf, err := certs.ParseLeaf(file, data)
 	if err != nil {
-		return req, cli.UsageError("cannot revoke %s: %w; specify the certificate of a node or a user", file, err)
+		return req, cert, cli.UsageError("cannot revoke %s: %w; specify the certificate of a node or a user", file, err)
 	}
 	name, _ := certs.NameOf(leaf)
-	cert := certs.Describe(leaf)
+	cert = certs.Describe(leaf)
 	return adminapi.Revoke{
 		Cluster: name.Cluster,
 		Entry:   revocation.Entry{Kind: cert.Kind, Name: cert.Name, Serial: cert.Serial, Expires: leaf.NotAfter},
-	}, nil
+	}, cert, nil
 }
 
 // revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then

@@ -626,8 +626,8 @@ func writePrivateFile(dir, name string, text []byte) error {
 	return nil
 }
 
-// saveContext copies an operator's directory into [cli.ClustersDir] and returns the new path. It
-// does not overwrite an existing context. It returns the intended path even after an error.
+// saveContext copies an operator's directory into [cli.ClustersDir] and returns the new path. It records
+// the cluster directory there, and does not overwrite an existing context. It returns the intended path even after an error.
 func saveContext(name, from string) (to string, err error) {
 	dir, err := cli.ClustersDir()
 	if err != nil {
@@ -646,5 +646,9 @@ func saveContext(name, from string) (to string, err error) {
 			return to, err
 		}
 	}
-	return to, nil
+	clusterDir, err := filepath.Abs(filepath.Dir(from))
+	if err != nil {
+		return to, err
+	}
+	return to, writePrivateFile(to, cli.ClusterDirName, []byte(clusterDir+"\n"))
 }
