@@ -28,13 +28,19 @@ const restoringFile = "RESTORING"
 // lostAndFound exists in a newly created file system, so Restore ignores it.
 const lostAndFound = "lost+found"
 
+// File is a file that [Restore] adds to the data directory.
+type File struct {
+	Name string // base name; must not be the name of one of the store's own files
+	Data []byte
+}
+
 // Restore fills cfg.Dir from a backup. The directory must be missing or empty. It becomes the data
 // directory of a new cluster with one member and a new cluster ID, which nodes of the original
-// cluster cannot join.
+// cluster cannot join. The directory cannot be opened until it also has the extra files.
 //
 // An invalid backup leaves the directory empty. Open refuses a directory in which Restore was
 // interrupted. Errors come from [snapshot.ReadBackup], [Open] and ctx.
-func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {
+func Restore(ctx context.Context, cfg Config, node string, backup io.Reader, extra ...File) (Meta, error) {
 	fsys := cfg.withDefaults().FS
 	dir := cfg.Dir
 	entries, _ := fsys.List(dir) // Open creates the directory or reports the error
@@ -50,6 +56,11 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 		return Meta{}, errors.Join(err, s.Close())
 	}
 	m, err := s.restoreBackup(ctx, node, backup)
+	for _, f := range extra {
+		if err == nil {
+			err = vfs.WriteFile(fsys, filepath.Join(dir, f.Name), f.Data)
+		}
+	}
 	err = errors.Join(err, s.Close())
 	if err != nil {
 		// If the cleanup fails, the marker stays, so that Open refuses the directory.

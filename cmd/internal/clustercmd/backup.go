@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/auth/revocation"
+	"baton/node/auth/revoker"
 	"baton/node/pkg/escape"
 	"baton/node/znode"
 	"baton/store"
@@ -29,10 +32,10 @@ func backupCreateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create FILE",
 		Short: "Back up a running cluster to a file or a pipe",
-		Long: `Copy all queues, messages, subscriptions and schedules from the leader into a new
-file, by convention named *.backup. The backup includes every message that was
-confirmed before the command started. It is verified as it is written, and FILE
-is created only if that succeeds.
+		Long: `Copy all queues, messages, subscriptions, schedules and certificate revocations
+from the leader into a new file, by convention named *.backup. The backup includes
+every message that was confirmed before the command started. It is verified as it
+is written, and FILE is created only if that succeeds.
 
 The command needs a leader that serves clients. A leader that has lost both its
 quorum and ZooKeeper does not.
@@ -66,20 +69,28 @@ func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) 
 	if err != nil {
 		return explainMissingLeader(err)
 	}
+	revocations, err := admin.Revocations(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("cannot read the revocation list for the backup: %w", err)
+	}
+	section, err := encodeRevocations(revocations)
+	if err != nil {
+		return err
+	}
 	from, warning, err := admin.Backup(cmd.Context())
 	if err != nil {
 		return explainMissingLeader(err)
 	}
 	defer from.Close()
-	var manifest snapshot.Manifest
+	var summary backupSummary
 	err = writeOutput(cmd.Context(), name, stream, func(to io.Writer) (err error) {
-		manifest, err = copyBackup(to, from)
+		summary, err = copyBackup(to, io.MultiReader(bytes.NewReader(section), from))
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("cannot write the backup to %s: %w", describeFile(name, "standard output"), explainTruncation(err))
 	}
-	return printBackup(cmd, name, "standard output", manifest, warning)
+	return printBackup(cmd, name, "standard output", summary, warning)
 }
 
 // explainMissingLeader adds the remedies to an error that means that no leader serves. It returns other errors unchanged.
@@ -92,14 +103,20 @@ func explainMissingLeader(err error) error {
 		"see baton help disaster-recovery/copy-the-log-before-a-forced-recovery", err)
 }
 
+// backupSummary describes a verified backup.
+type backupSummary struct {
+	snapshot.Manifest
+	revocations []revocation.Entry
+}
+
 // copyBackup verifies a backup while it copies it.
-func copyBackup(to io.Writer, from io.Reader) (snapshot.Manifest, error) {
+func copyBackup(to io.Writer, from io.Reader) (backupSummary, error) {
 	w := bufio.NewWriterSize(to, backupBuffer)
-	manifest, err := verifyBackup(io.TeeReader(from, w))
+	summary, err := verifyBackup(io.TeeReader(from, w))
 	if err != nil {
-		return manifest, err
+		return summary, err
 	}
-	return manifest, w.Flush()
+	return summary, w.Flush()
 }
 
 func backupVerifyCommand() *cobra.Command {
@@ -109,22 +126,26 @@ func backupVerifyCommand() *cobra.Command {
 		Long:    "Check that a backup is complete and not corrupt. If FILE is -, the backup is read\nfrom standard input.",
 		Example: "  baton backup verify monday.backup\n  gunzip <monday.backup.gz | baton backup verify -",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			manifest, err := verifyFile(cmd, args[0])
+			summary, err := verifyFile(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return printBackup(cmd, args[0], "standard input", manifest, "")
+			return printBackup(cmd, args[0], "standard input", summary, "")
 		},
 	})
 }
 
-// verifyBackup reads a backup to its end, verifies its content, and returns its manifest.
-func verifyBackup(from io.Reader) (manifest snapshot.Manifest, err error) {
+// verifyBackup reads a backup to its end, verifies its content, and returns its summary.
+func verifyBackup(from io.Reader) (summary backupSummary, err error) {
+	summary.revocations, from, err = splitBackup(from)
+	if err != nil {
+		return summary, err
+	}
 	err = snapshot.ReadBackup(from, func(found snapshot.Manifest) (snapshot.ChunkWriter, error) {
-		manifest = found
+		summary.Manifest = found
 		return snapshot.NewVerifier(found), nil
 	})
-	return manifest, err
+	return summary, err
 }
 
 // explainTruncation replaces [io.ErrUnexpectedEOF] with an error that names the likely causes.
@@ -135,25 +156,27 @@ func explainTruncation(err error) error {
 	return err
 }
 
-// verifyFile verifies the backup in a file, a FIFO or standard input, and returns its manifest.
-func verifyFile(cmd *cobra.Command, name string) (manifest snapshot.Manifest, err error) {
+// verifyFile verifies the backup in a file, a FIFO or standard input, and returns its summary.
+func verifyFile(cmd *cobra.Command, name string) (summary backupSummary, err error) {
 	err = readBackup(cmd, name, func(from io.Reader) (err error) {
-		manifest, err = verifyBackup(from)
+		summary, err = verifyBackup(from)
 		return err
 	})
-	return manifest, err
+	return summary, err
 }
 
 // printBackup prints the summary of a backup. `stream` describes the file name "-". A warning that is
 // not empty is part of a JSON result, and otherwise goes to standard error.
-func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Manifest, warning string) error {
+func printBackup(cmd *cobra.Command, name, stream string, summary backupSummary, warning string) error {
+	manifest := summary.Manifest
 	result := map[string]any{
-		"file":       name,
-		"verified":   true,
-		"cluster_id": manifest.ClusterID,
-		"position":   manifest.End,
-		"epoch":      manifest.Epoch,
-		"log_bytes":  manifest.End - manifest.Start,
+		"file":        name,
+		"verified":    true,
+		"cluster_id":  manifest.ClusterID,
+		"position":    manifest.End,
+		"epoch":       manifest.Epoch,
+		"log_bytes":   manifest.End - manifest.Start,
+		"revocations": len(summary.revocations),
 	}
 	if warning != "" {
 		result["warning"] = warning
@@ -161,8 +184,12 @@ func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Mani
 			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", escape.Lines(warning))
 		}
 	}
-	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n",
-		describeFile(name, stream), manifest.ClusterID, manifest.End, manifest.Epoch, manifest.End-manifest.Start)
+	countLine := ""
+	if n := len(summary.revocations); n > 0 {
+		countLine = fmt.Sprintf("Certificate revocations in the backup: %d.\n", n)
+	}
+	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n%s",
+		describeFile(name, stream), manifest.ClusterID, manifest.End, manifest.Epoch, manifest.End-manifest.Start, countLine)
 }
 
 func restoreCommand() *cobra.Command {
@@ -177,6 +204,9 @@ Afterwards, give all nodes a ZooKeeper path that no cluster has used, for exampl
 baton cluster init --update --zk-path. Start the restored node, start the other nodes
 with empty data directories, and add them with baton member add. To run the restored
 node alone, start it with --replicas 1.
+
+The new cluster keeps the certificate revocations in the backup. Repeat later
+revocations with baton cert revoke before you start the clients.
 
 If FILE is -, the backup is read from standard input. If the backup is truncated
 or corrupt, the command fails and leaves no files.
@@ -196,14 +226,15 @@ Nodes of the old cluster cannot join the new one.`,
 			if cli.DryRun(cmd) {
 				return previewRestore(cmd, args[0], dir, id)
 			}
-			m, err := restoreFile(cmd, args[0], dir, id)
+			m, revocations, err := restoreFile(cmd, args[0], dir, id)
 			if err != nil {
 				return err
 			}
-			result := map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}
+			result := map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID, "revocations": revocations}
 			return cli.Printf(cmd, result, "Restored the backup to %s. Node %s is the only member of the new cluster %s.\n"+
-				"Start the nodes with a zk-path that no cluster has used. Then add the others with baton member add.\n",
-				dir, id, m.ClusterID)
+				"Start the nodes with a zk-path that no cluster has used. Then add the others with baton member add.\n"+
+				"Certificate revocations in the backup: %d. Repeat any other or later revocation with baton cert revoke.\n",
+				dir, id, m.ClusterID, revocations)
 		},
 	}
 	c.Flags().StringVar(&dir, "data-dir", "", "data `directory` of the node; must be empty or not exist (required)")
@@ -227,21 +258,36 @@ func previewRestore(cmd *cobra.Command, file, dir, id string) error {
 	return err
 }
 
-// restoreFile restores a backup into dir. After a failure, it removes the directories that it created.
-func restoreFile(cmd *cobra.Command, name, dir, id string) (meta store.Meta, err error) {
+// restoreFile restores a backup into dir, and also returns the number of its revocations.
+// After a failure, it removes the directories that it created.
+func restoreFile(cmd *cobra.Command, name, dir, id string) (meta store.Meta, revocations int, err error) {
 	newDirs := missingDirs(dir)
-	err = readBackup(cmd, name, func(from io.Reader) (err error) {
-		meta, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{FS: vfs.ConfinedOS{Dir: dir}, Dir: dir}, id, from)
+	err = readBackup(cmd, name, func(from io.Reader) error {
+		entries, from, err := splitBackup(from)
+		if err != nil {
+			return err
+		}
+		revocations = len(entries)
+		var extra []store.File
+		if revocations > 0 {
+			file, data, err := revoker.RestoredFile(entries)
+			if err != nil {
+				return err
+			}
+			extra = append(extra, store.File{Name: file, Data: data})
+		}
+		cfg := store.Config{FS: vfs.ConfinedOS{Dir: dir}, Dir: dir}
+		meta, err = store.Restore(context.WithoutCancel(cmd.Context()), cfg, id, from, extra...)
 		return err
 	})
 	if err == nil {
-		return meta, nil
+		return meta, revocations, nil
 	}
 	for _, d := range newDirs {
 		_ = os.Remove(d) // removes only an empty directory
 	}
 	if _, hasExitCode := errors.AsType[cli.ExitError](err); hasExitCode {
-		return meta, err
+		return meta, 0, err
 	}
-	return meta, fmt.Errorf("cannot restore %w", err) // err starts with the name of the backup
+	return meta, 0, fmt.Errorf("cannot restore %w", err) // err starts with the name of the backup
 }

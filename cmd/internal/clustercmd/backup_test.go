@@ -10,7 +10,6 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
-	"baton/store/snapshot"
 )
 
 func TestBackupWithoutLeaderNamesTheRemedies(t *testing.T) {
@@ -33,7 +32,7 @@ func TestBackupWarningOutput(t *testing.T) {
 		cmd.SetOut(&out)
 		cmd.SetErr(&errOut)
 		require.NoError(t, cmd.Flags().Set("output", format))
-		require.NoError(t, printBackup(cmd, "monday.backup", "standard output", snapshot.Manifest{}, warning))
+		require.NoError(t, printBackup(cmd, "monday.backup", "standard output", backupSummary{}, warning))
 		return out.String(), errOut.String()
 	}
 
