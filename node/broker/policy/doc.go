@@ -8,7 +8,7 @@
 //	destinations:
 //	  - match: /queue/orders.>
 //	    redelivery:
-//	      max: auto          # redeliveries before dead-lettering; -1 is no limit
+//	      max: 6             # redeliveries before dead-lettering; -1 is no limit; the default is auto
 //	      delay: 1s          # delay after the first NACK
 //	      multiplier: 2      # factor applied to the delay after each further NACK
 //	      max-delay: 1m
@@ -27,7 +27,7 @@
 //	      messages: 1000000  # 0 is no limit
 //	      bytes: 10GiB
 //	      message-size: 1MiB
-//	      wait: auto         # how long a send to a full queue blocks before it fails
+//	      wait: 30s          # how long a send to a full queue blocks before it fails; the default is auto
 //	    alarm:               # thresholds for warnings; all are off by default
 //	      messages: 10000
 //	      oldest: 5m
