@@ -81,7 +81,7 @@ func TestDismissedConnectionEnds(t *testing.T) {
 		"the timeout expires": func(*testing.T, *dismissalTest) { batontest.AdvanceClock(10 * time.Minute) },
 		"the client closes":   func(_ *testing.T, x *dismissalTest) { x.slow.Socket.Close() },
 		"an operator disconnects": func(t *testing.T, x *dismissalTest) {
-			require.NoError(t, x.server.Disconnect(1, 0))
+			require.NoError(t, x.server.Disconnect(x.server.Connections("")[0].ID, 0))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
