@@ -13,6 +13,8 @@ import (
 
 	"baton/cmd/batontest/memnet"
 	"baton/repl"
+	"baton/repl/internal/transport"
+	"baton/repl/wire"
 )
 
 // A new node gets its cluster ID after the first election, so the probes of its peers can arrive earlier.
@@ -81,6 +83,33 @@ func TestInterruptedHandshakeIsNotReported(t *testing.T) {
 		require.NoError(t, server.Close())
 		require.Zero(t, refusals.Load())
 		require.Empty(t, log.String())
+	})
+}
+
+// A follower can seal the next epoch while it connects to the leader, for example during a transfer.
+func TestEndOfAnEpochDuringTheHandshakeIsNotReported(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		for code, want := range map[wire.Code]int32{wire.CodeFenced: 0, wire.CodeNotLeader: 0, wire.CodeProtocol: 1} {
+			ln := memnet.Listen(t)
+			var refusals atomic.Int32
+			server, err := repl.NewServer(repl.ServerConfig{
+				Listener:         ln,
+				HandshakeTimeout: time.Minute,
+				Identity:         func() repl.Identity { return repl.Identity{ClusterID: "c", Node: "n2"} },
+				Refused:          func(repl.Refusal) { refusals.Add(1) },
+			})
+			require.NoError(t, err)
+			nc, err := memnet.Dial(t, ln.Addr().String())
+			require.NoError(t, err)
+			options := transport.Options{Identity: repl.Identity{ClusterID: "c", Node: "n1"}, Epoch: 6, Handshake: time.Minute}
+			conn, _, err := transport.Connect(nc, options, "n2")
+			require.NoError(t, err)
+			require.NoError(t, conn.Send(7, wire.Refuse{Code: code, Epoch: 7}))
+			synctest.Wait()
+			conn.Close()
+			require.NoError(t, server.Close())
+			require.Equal(t, want, refusals.Load(), code)
+		}
 	})
 }
 
