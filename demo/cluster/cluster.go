@@ -25,6 +25,7 @@ import (
 	"baton/node/adminapi/failover"
 	"baton/node/listener"
 	"baton/node/pkg/sleep"
+	"baton/store/sysdep"
 )
 
 // member holds the process, addresses and proxies of one node.
@@ -178,7 +179,7 @@ func Open(cfg Config) (*Cluster, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.dir, err = openDataDir(cfg.DataDir)
 	if err != nil {
-		reservation.Close()
+		sysdep.StopListening(reservation)
 		return nil, err
 	}
 	if err := c.createMembers(); err != nil {
@@ -520,6 +521,6 @@ func (c *Cluster) Close() error {
 		p.Close()
 	}
 	c.wg.Wait()
-	c.reservation.Close()
+	sysdep.StopListening(c.reservation)
 	return errors.Join(append(errs, c.dir.close())...)
 }

@@ -208,7 +208,7 @@ func (c Config) reservePorts() (base int, reservation net.Listener, err error) {
 		if c.NextPorts {
 			return base, reservation, nil
 		}
-		reservation.Close()
+		sysdep.StopListening(reservation)
 		return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d",
 			ErrPortTaken, firstTaken.Number, firstTaken.Use, base)
 	}
@@ -238,7 +238,7 @@ func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port, error) 
 	}
 	taken, err := ensemble.FirstPortInUse(c.requiredPorts(base))
 	if err != nil {
-		reservation.Close()
+		sysdep.StopListening(reservation)
 		return nil, taken, err
 	}
 	return reservation, nil, nil

@@ -131,7 +131,7 @@ func FirstPortInUse(ports []Port) (*Port, error) {
 		if err != nil {
 			return &p, err
 		}
-		ln.Close()
+		sysdep.StopListening(ln)
 	}
 	return nil, nil
 }
