@@ -611,7 +611,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 }
 
 // A node that missed the election still seals the epoch, which distinguishes it from a new node
-// after a ZooKeeper wipe. Found by seed 1977836693752750.
+// after a ZooKeeper wipe.
 func TestLateNodeSealsCurrentEpoch(t *testing.T) {
 	fresh := self("n3", withoutLeader, func(s *election.Self) {
 		s.Incarnation = "new"

@@ -301,7 +301,7 @@ func TestInstallSnapshot(t *testing.T) {
 }
 
 // Two of three nodes held the election, and one of them lost its disk before the first commit. The
-// third node must vote as soon as it registers. Found by seed 1977836693753145.
+// third node must vote as soon as it registers.
 func TestFirstRegistrationVotesImmediately(t *testing.T) {
 	for name, c := range map[string]struct {
 		view  election.View

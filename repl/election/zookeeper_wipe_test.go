@@ -45,7 +45,7 @@ func TestLearnerWithHigherSealStartsElection(t *testing.T) {
 
 // ZooKeeper was wiped, and the running disks of the leader n1 include no quorum of its voters. The
 // leader must recreate the cluster znode, so that the outage can be diagnosed. No node may elect a
-// leader. Found by seed 1067562213798908.
+// leader.
 func TestLeaderWithoutVotersOffersRecoveryAfterWipe(t *testing.T) {
 	all := map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
 	for _, c := range []struct {
