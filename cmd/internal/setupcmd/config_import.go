@@ -238,8 +238,8 @@ func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths
 		fmt.Fprintf(w, "  %s: %s\n%s\n", p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
 	}
 
-	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n",
-		strings.Join(paths, "\n  "), p.nextCommand(result))
+	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\n%s\n\nRead the report, and then create the cluster:\n  %s\n",
+		strings.Join(paths, "\n  "), xmlimport.OtherDifferences, p.nextCommand(result))
 	return err
 }
 

@@ -38,6 +38,7 @@ func TestImportWritesOutputDespiteUnsupportedSettings(t *testing.T) {
 	out, err := runCommand(ConfigImportCommand(), "activemq.xml --set zk=zk1")
 	require.ErrorContains(t, err, "--allow-unsupported")
 	require.Contains(t, out, "line 5: <transportConnector>\n    Baton does not support MQTT.")
+	require.Contains(t, out, "\n  baton help activemq-differences\n")
 	require.NotContains(t, out, "a-secret")
 	files, err := filepath.Glob("imported/*")
 	require.NoError(t, err)

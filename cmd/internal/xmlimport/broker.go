@@ -25,7 +25,6 @@ func (c *converter) convertBroker() {
 	c.warnAboutDefaults()
 	c.convertStore()
 	c.convertConnectors()
-	c.warnAboutClients()
 	c.convertUsage()
 	c.convertDeclared()
 	routes := c.convertRoutes()
@@ -66,45 +65,6 @@ func (c *converter) warnAboutDefaults() {
 	}
 	if c.broker.property("advisorySupport") == nil {
 		c.warn(c.broker, fewAdvisories)
-	}
-}
-
-// These warnings name the differences that can break an application, and that no setting of the file
-// controls.
-const (
-	allClientsDiffer = "Baton ignores ActiveMQ.Retain, so a retroactive consumer receives only later messages. " +
-		"It rejects selector extensions such as XPATH, a send to a name with a wildcard, and an operation beyond its limits. " +
-		"It also rejects an invalid scheduler request, a selector that concatenates strings, " +
-		"and a schedule for a composite destination with a temporary part. It can disconnect a client that does not read. " +
-		"It runs a cron schedule with a day of the month and a day of the week on either day. " +
-		"It confirms and drops a reply to a deleted temporary destination. " +
-		"If applications depend on these, see baton help activemq-differences."
-	jmsClientsDiffer = "Baton closes a JMS connection with maxInactivityDuration=0 that is still unused after 30 seconds. " +
-		"Call start on such a connection. Baton also rejects a queue whose name starts with topic://, and OpenWire versions below 10. " +
-		"Only the client can disable the inactivity check. An XA commit can fail if it would lose or repeat a message. " +
-		"After a reconnect, a producer window is larger, and the .NET client can see another NMSMessageId. " +
-		"A durable subscription needs a name and a client ID that are not empty."
-	stompClientsDiffer = "Baton rejects the STOMP transformations jms-object-xml and jms-object-json. " +
-		"A rejected SEND rolls back its transaction. In a selector, only the header value false equals FALSE. " +
-		"With ack:client in STOMP 1.0 and 1.1, the message-id of a redelivery can have a suffix. " +
-		"In stomp-php, hasDataToRead can miss the first message. WebSocket clients must use the STOMP port and an allowed origin. " +
-		"Baton rejects a misspelled command, an empty identifier, a prefetch of 0, a wildcard in a temporary destination, " +
-		"advisories as XML, and a COMMIT after a late ACK. A frame before CONNECT closes the connection. " +
-		"Baton does not convert an XML map that is not UTF-8, or a body that exceeds max-body after decompression."
-)
-
-// warnAboutClients reports the differences for the protocols of the connectors. Both protocols are
-// possible if the file has no supported connector.
-func (c *converter) warnAboutClients() {
-	serves := func(port string) bool {
-		return len(c.connectors) == 0 || slices.ContainsFunc(c.connectors, func(t connector) bool { return t.serves(port) })
-	}
-	c.warn(c.broker, allClientsDiffer)
-	if serves(portOpenwire) {
-		c.warn(c.broker, jmsClientsDiffer)
-	}
-	if serves(portStomp) {
-		c.warn(c.broker, stompClientsDiffer)
 	}
 }
 

@@ -11,70 +11,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A trigger is the part of activemq.xml that makes a difference possible.
+// A trigger is the part of activemq.xml that causes a difference.
 type trigger string
 
 const (
-	always            trigger = "always"
-	withOpenWire      trigger = "OpenWire"
-	withSTOMP         trigger = "STOMP"
+	withDefaults      trigger = "defaults"
 	withStoreLimit    trigger = "store limit"
 	withLogins        trigger = "logins"
 	withAuthorization trigger = "authorization"
 )
 
-// breakingDifferences maps the rows of the manual's first table to a part of their warnings.
+// breakingDifferences maps the rows of the manual's first table that a setting causes to a part of their warnings.
 var breakingDifferences = map[string]struct {
 	when    trigger
 	warning string
 }{
-	"advisory-topics":                  {always, "ActiveMQ.Advisory.Consumer"},
-	"retroactive-consumer":             {always, "ActiveMQ.Retain"},
-	"scheduler-always-on":              {always, "AMQ_SCHEDULED_"},
-	"topic-backlog-on-disk":            {always, "backlog of a non-durable topic subscriber"},
-	"limits":                           {always, "beyond its limits"},
-	"selector-extensions":              {always, "XPATH"},
-	"wildcard-in-sent-name":            {always, "name with a wildcard"},
-	"unused-openwire-connection":       {withOpenWire, "maxInactivityDuration=0"},
-	"producer-window-after-reconnect":  {withOpenWire, "producer window"},
-	"nms-message-id-after-reconnect":   {withOpenWire, "NMSMessageId"},
-	"jms-name-with-scheme":             {withOpenWire, "topic://"},
-	"object-transformation":            {withSTOMP, "jms-object-xml"},
-	"stomp-failed-transacted-send":     {withSTOMP, "rolls back its transaction"},
-	"stomp-redelivered-message-id":     {withSTOMP, "can have a suffix"},
-	"stomp-selector-conversion":        {withSTOMP, "equals FALSE"},
-	"non-persistent-storage":           {withStoreLimit, "Non-persistent messages"},
-	"jms-user-id":                      {withLogins, "JMSXUserID"},
-	"user-owned-identifiers":           {withLogins, "belongs to the user"},
-	"reply-to-permission":              {withAuthorization, "reply address"},
-	"wildcard-permission":              {withAuthorization, "wildcard subscription"},
-	"temporary-destination-permission": {withAuthorization, "reply to a temporary destination"},
-	"schedule-temporary-destination":   {withAuthorization, "delayed reply"},
-
-	"scheduler-invalid-request":            {always, "scheduler request"},
-	"cron-irregular-times":                 {always, "on either day"},
-	"jms-empty-identifiers":                {withOpenWire, "that are not empty"},
-	"schedule-temporary-composite":         {always, "composite destination with a temporary part"},
-	"reply-to-absent-requester":            {always, "confirms and drops a reply"},
-	"selector-java-types":                  {always, "concatenates strings"},
-	"stalled-client-memory":                {always, "does not read"},
-	"heartbeat-connector-options":          {withOpenWire, "inactivity check"},
-	"openwire-encoding":                    {withOpenWire, "below 10"},
-	"xa-undecided-transaction":             {withOpenWire, "XA commit"},
-	"xa-unnoticed-rollback":                {withOpenWire, "XA commit"},
-	"advisory-xml":                         {withSTOMP, "advisories as XML"},
-	"map-transformation-text":              {withSTOMP, "not UTF-8"},
-	"unreadable-body":                      {withSTOMP, "max-body"},
-	"stomp-command-suffix":                 {withSTOMP, "misspelled command"},
-	"stomp-empty-identifiers":              {withSTOMP, "empty identifier"},
-	"stomp-frame-before-connect":           {withSTOMP, "before CONNECT"},
-	"stomp-late-ack":                       {withSTOMP, "late ACK"},
-	"stomp-prefetch-zero":                  {withSTOMP, "prefetch of 0"},
-	"stomp-temporary-alias":                {withSTOMP, "wildcard in a temporary"},
-	"stomp-transports":                     {withSTOMP, "WebSocket clients"},
+	"advisory-topics":                      {withDefaults, "ActiveMQ.Advisory.Consumer"},
+	"scheduler-always-on":                  {withDefaults, "AMQ_SCHEDULED_"},
+	"topic-backlog-on-disk":                {withDefaults, "backlog of a non-durable topic subscriber"},
+	"non-persistent-storage":               {withStoreLimit, "Non-persistent messages"},
+	"jms-user-id":                          {withLogins, "JMSXUserID"},
+	"user-owned-identifiers":               {withLogins, "belongs to the user"},
+	"reply-to-permission":                  {withAuthorization, "reply address"},
+	"wildcard-permission":                  {withAuthorization, "wildcard subscription"},
+	"temporary-destination-permission":     {withAuthorization, "reply to a temporary destination"},
+	"schedule-temporary-destination":       {withAuthorization, "delayed reply"},
 	"stomp-foreign-temporary-subscription": {withLogins, "of another connection"},
 	"delete-permission":                    {withAuthorization, "delete a destination"},
-	"stomp-php-has-data-to-read":           {withSTOMP, "hasDataToRead"},
 }
 
 func TestManualStartsWithTheBreakingDifferences(t *testing.T) {
@@ -86,10 +49,10 @@ func TestManualStartsWithTheBreakingDifferences(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(first, -1) {
 		names = append(names, row[1])
 	}
-	require.ElementsMatch(t, slices.Collect(maps.Keys(breakingDifferences)), names)
+	require.Subset(t, names, slices.Collect(maps.Keys(breakingDifferences)))
 }
 
-func TestImportWarnsAboutPossibleBreakingDifferences(t *testing.T) {
+func TestImportWarnsAboutTheDifferencesThatSettingsCause(t *testing.T) {
 	const authorization = `<authorizationPlugin><map><authorizationMap><authorizationEntries>
 		<authorizationEntry queue="a" read="*" write="*" admin="*"/>
 		</authorizationEntries></authorizationMap></map></authorizationPlugin>`
@@ -97,13 +60,11 @@ func TestImportWarnsAboutPossibleBreakingDifferences(t *testing.T) {
 	openWire := transportConnectors("tcp://h:1")
 	logins := simplePlugin("", userBen)
 	for content, present := range map[string][]trigger{
-		openWire:                           {withOpenWire},
-		openWire + storeLimit:              {withOpenWire, withStoreLimit},
-		transportConnectors("stomp://h:1"): {withSTOMP},
-		transportConnectors("auto://h:1"):  {withOpenWire, withSTOMP},
+		openWire:              nil,
+		openWire + storeLimit: {withStoreLimit},
 
-		openWire + "<plugins>" + logins + "</plugins>":                 {withOpenWire, withLogins},
-		openWire + "<plugins>" + logins + authorization + "</plugins>": {withOpenWire, withLogins, withAuthorization},
+		openWire + "<plugins>" + logins + "</plugins>":                 {withLogins},
+		openWire + "<plugins>" + logins + authorization + "</plugins>": {withLogins, withAuthorization},
 	} {
 		result, _ := mustImport(t, testOptions("<broker>"+content+"</broker>"))
 		var warnings strings.Builder
@@ -111,7 +72,7 @@ func TestImportWarnsAboutPossibleBreakingDifferences(t *testing.T) {
 			warnings.WriteString(w.Text)
 		}
 		for name, d := range breakingDifferences {
-			possible := d.when == always || slices.Contains(present, d.when)
+			possible := d.when == withDefaults || slices.Contains(present, d.when)
 			require.Equal(t, possible, strings.Contains(warnings.String(), d.warning), "%s in %s", name, content)
 		}
 	}

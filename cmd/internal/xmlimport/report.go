@@ -21,13 +21,17 @@ const (
 	Unsupported Status = "unsupported" // clients that use the setting fail, or the setting is unknown
 )
 
+// OtherDifferences refers to the differences from ActiveMQ that no setting causes, and that a [Report] therefore omits.
+const OtherDifferences = "Other differences from ActiveMQ can break an application. Check their list:\n" +
+	"  baton help activemq-differences"
+
 // Report describes the outcome of an import. It omits the parts of the input that only group or name
 // other settings, and the content of an element whose own explanation covers that content.
 type Report struct {
 	// Items holds the unsupported settings, then the converted ones, and then those that are not
 	// needed. Each group is in source order.
 	Items []Item
-	// Warnings holds the other differences from ActiveMQ. A converted setting can have warnings too.
+	// Warnings holds the other differences that the input causes. A converted setting can have warnings too.
 	Warnings []Warning
 }
 
@@ -104,7 +108,7 @@ func (r Report) String() string {
 	for _, w := range r.Warnings {
 		add(Warned, w.File, w.Line, w.Setting, w.Text)
 	}
-	text := capitalize(r.Summary()) + "\n"
+	text := capitalize(r.Summary()) + "\n\n" + OtherDifferences + "\n"
 	for _, status := range statusOrder {
 		if lines := sections[status]; lines != nil {
 			text += fmt.Sprintf("\n%s (%d)\n  %s\n", headings[status], len(lines), strings.Join(lines, "\n  "))

@@ -13,7 +13,7 @@ func TestReportStartsWithProblems(t *testing.T) {
 		<transportConnector name="sensors" uri="mqtt://0.0.0.0:1883?maximumConnections=1"/>
 		</transportConnectors></broker></beans>`))
 	text := result.Report.String()
-	require.Regexp(t, `^1 unsupported setting and \d warnings?\n\nUnsupported \(1\)\n`+
+	require.Regexp(t, `^1 unsupported setting and \d warnings?\n\n`+OtherDifferences+`\n\nUnsupported \(1\)\n`+
 		`  activemq.xml:3: <transportConnector name="sensors">: Baton does not support MQTT.*\n\nWarnings`, text)
 	require.Equal(t, Unsupported, result.Report.Items[0].Status)
 	_, rest, _ := strings.Cut(text, "\nConverted")

@@ -207,5 +207,6 @@ func TestDefaultsOfActiveMQCauseWarnings(t *testing.T) {
 	for _, w := range result.Report.Warnings {
 		texts = append(texts, w.Text)
 	}
-	require.Equal(t, []string{allClientsDiffer, jmsClientsDiffer, loginsDiffer}, texts)
+	require.Equal(t, []string{loginsDiffer}, texts)
+	require.Contains(t, result.Report.String(), "baton help activemq-differences")
 }
