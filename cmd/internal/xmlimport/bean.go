@@ -323,18 +323,38 @@ func (n *node) textOr(otherwise string) string {
 
 // hasValue reports whether a property has one of some lower-case values. It returns false for a missing
 // property. It does not mark the value as used, so call it only to choose between a warning and no warning.
+// For a boolean property, use hasBool.
 func (n *node) hasValue(values ...string) bool {
 	return slices.Contains(values, strings.ToLower(strings.TrimSpace(n.valueNode().peekText())))
 }
 
+// hasBool reports whether a boolean property has the given value. It returns false for a missing or invalid property,
+// and for a value that only ActiveMQ can compute. Unlike with boolOr, such a value is not a problem.
+func (n *node) hasBool(want bool) bool {
+	v := n.valueNode()
+	isUnresolved := v == nil || (v.expansion != nil && v.expansion.err != nil)
+	if isUnresolved || encryptedValue.MatchString(v.value) || strings.Contains(v.value, "#{") {
+		return false
+	}
+	return n.boolOr(!want) == want
+}
+
 // boolOr returns the value of a boolean property, in any of Spring's spellings. It returns the
 // default if the property is missing or invalid. An invalid property is reported as unsupported.
+//
+// ActiveMQ reads a URI option without Spring, and takes every value except true as false.
+// An option that is neither true nor false is reported as a warning.
 func (n *node) boolOr(otherwise bool) bool {
 	value, ok := n.text()
 	if !ok {
 		return otherwise
 	}
-	switch strings.ToLower(value) {
+	value = strings.ToLower(value)
+	if n.kind == Option && value != "true" && value != "false" {
+		n.differs("ActiveMQ reads this value as false, and so does the import. Only true enables a URI option.")
+		return false
+	}
+	switch value {
 	case "true", "on", "yes", "1":
 		return true
 	case "false", "off", "no", "0":

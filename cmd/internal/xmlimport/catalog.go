@@ -16,7 +16,7 @@ type Entry struct {
 	Status      Status   // empty for a property that only holds beans
 	Explanation string   // empty for a property that the explanation of its bean covers
 	// Harmless lists the values, in lower case, with which ActiveMQ behaves like Baton. The property
-	// is then not needed.
+	// is then not needed. "true" or "false" alone marks a boolean property, and stands for all its spellings.
 	Harmless []string
 	// Properties describes the properties of a bean. If it is empty, the status of the bean applies
 	// to all its content.
@@ -66,6 +66,14 @@ func (e Entry) unless(values ...string) Entry {
 func (e Entry) with(properties ...Entry) Entry {
 	e.Properties = properties
 	return e
+}
+
+// isHarmless reports whether a property has one of the values in e.Harmless. It reports an invalid boolean.
+func (e Entry) isHarmless(p *node) bool {
+	if len(e.Harmless) == 1 && (e.Harmless[0] == "true" || e.Harmless[0] == "false") {
+		return p.hasBool(e.Harmless[0] == "true")
+	}
+	return p.hasValue(e.Harmless...)
 }
 
 // findEntry returns the first entry that matches a name, or nil.
@@ -209,9 +217,11 @@ func (n *node) applyCatalog() {
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
 	case entry.Status == "": // the property only holds beans
 		n.beans() // reports a value that is not a bean
-	case n.hasValue(entry.Harmless...):
+	case entry.isHarmless(n):
 		n.valueNode().markUsed()
-		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
+		if n.status == "" { // a misspelled URI option keeps its warning
+			n.notNeeded("With this value, ActiveMQ behaves like Baton.")
+		}
 	default:
 		if entry.Status == Unsupported && entry.Harmless != nil {
 			n.valueNode().markUsed() // the exit code depends on the value

@@ -234,7 +234,7 @@ func (t connector) isLocal() bool {
 }
 
 func (t connector) requiresCertificate() bool {
-	return t.isSecure() && strings.EqualFold(t.option("needClientAuth").rawText(), "true")
+	return t.isSecure() && t.option("needClientAuth").boolOr(false)
 }
 
 // serves reports whether the connector accepts the protocol of one of Baton's ports.

@@ -311,7 +311,7 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 	if p := b.property("expireMessagesPeriod"); p.hasValue("0") {
 		p.differs("Baton removes or dead-letters a message when it expires. With 0, ActiveMQ keeps it until it is due for delivery.")
 	}
-	if b.property("producerFlowControl").hasValue("false") {
+	if b.property("producerFlowControl").hasBool(false) {
 		ignore("Without flow control, this limit only sizes ActiveMQ's cache.", b.property("memoryLimit"))
 	}
 	c.convertPrefetch(b, kind, &settings)
@@ -399,7 +399,7 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 		return
 	}
 	c.convertSendTimeout(b, settings, subscribersMayBlock)
-	if flowControl.hasValue("true") {
+	if flowControl.hasBool(true) {
 		flowControl.convert("With like: activemq, a slow subscriber blocks producers.")
 	} else {
 		flowControl.differs(noSpooling)

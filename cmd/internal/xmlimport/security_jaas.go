@@ -151,6 +151,7 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 			name:   readOption(jaasPackage+"guest.user", "guest"),
 			groups: []string{readOption(jaasPackage+"guest.group", "guests")},
 		}
+		// The module reads this option without Spring, and accepts no other spelling.
 		m.credentialsInvalidate = strings.EqualFold(readOption("credentialsInvalidate", ""), "true")
 	case strings.Contains(strings.ToUpper(n.name), "LDAP"):
 		n.unsupported("Baton cannot authenticate against LDAP, so these users were not imported. Create them with baton user add.")

@@ -121,11 +121,11 @@ func (t connector) describeTimeoutDifference(p *node) string {
 	case "wireFormat.maxInactivityDuration", "wireFormat.default.maxInactivityDuration":
 		add(openwire && !isDefault, openwireCheck)
 	case "transport.useInactivityMonitor":
-		add(openwire && value != "true", openwireCheck)
-		add(stomp && value != "true", stompCheck)
+		add(openwire && !p.hasBool(true), openwireCheck)
+		add(stomp && !p.hasBool(true), stompCheck)
 	case "transport.keepAliveResponseRequired":
 		add(
-			openwire && strings.EqualFold(value, "true"),
+			openwire && p.hasBool(true),
 			"It disconnects an idle OpenWire client that has useKeepAlive=false. "+
 				"Remove that option from the URI of clients.",
 		)
