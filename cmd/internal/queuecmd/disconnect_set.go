@@ -106,18 +106,15 @@ func describeDisconnect(filter connectionFilter, list []adminapi.Connection) cli
 	return effect.WithMessageCount(uint64(unacked))
 }
 
-// disconnectMatching closes the connections that match the filter after the confirmation, and blocks their clients for
+// disconnectMatching closes the connections that match the filter before the confirmation, and blocks their clients for
 // keepOut. It stops at the first failure, and then names the connections that may remain.
 func disconnectMatching(cmd *cobra.Command, admin *adminapi.Client, filter connectionFilter, keepOut time.Duration) error {
-	proceed, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-		list, err := filter.find(cmd.Context(), admin)
-		return describeDisconnect(filter, list), err
-	})
-	if !proceed {
-		return err
-	}
 	rest, err := filter.find(cmd.Context(), admin)
 	if err != nil {
+		return err
+	}
+	proceed, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeDisconnect(filter, rest), nil })
+	if !proceed {
 		return err
 	}
 

@@ -19,10 +19,11 @@ func purgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "purge [QUEUE...]",
 		Short: "Delete the messages in queues",
-		Long: `Permanently delete the messages that are in a queue when the command starts, or
-the selected ones. Unacknowledged messages are kept, including those that
-consumers have prefetched. The command then prints how to remove them. If it
-leaves any other selected message, the exit code is 1.
+		Long: `Permanently delete all messages of a queue, or the selected ones. Only a purge of
+all messages includes those that arrive while the confirmation prompt is open.
+Unacknowledged messages are kept, including those that consumers have
+prefetched. The command then prints how to remove them. If it leaves any other
+selected message, the exit code is 1.
 
 ` + selectionHelp + "\n\n" + queueSetHelp,
 		Example: "  baton queue purge orders\n" +

@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -101,11 +102,12 @@ func (j setJob) verb() string {
 	return "purged"
 }
 
-// run asks for confirmation, performs the job, and prints the results.
+// run asks for confirmation, performs the job, and prints the results. A filter selects only the messages that were in
+// the queues before the confirmation.
 func (j setJob) run(cmd *cobra.Command, admin *adminapi.Client, set adminapi.QueueSet) error {
 	var preview setResults
 	ok, err := cli.Confirm(cmd, func() (effect cli.Effect, err error) {
-		preview, err = j.send(cmd, admin.Preview(), set, "checked")
+		preview, err = j.send(cmd, admin.Preview(), set, nil, "checked")
 		if err != nil {
 			return effect, err
 		}
@@ -130,7 +132,7 @@ func (j setJob) run(cmd *cobra.Command, admin *adminapi.Client, set adminapi.Que
 			}
 		}
 	}
-	results, err := j.send(cmd, admin, set, j.verb())
+	results, err := j.send(cmd, admin, set, preview, j.verb())
 	if results == nil && err != nil {
 		return err
 	}
@@ -148,15 +150,23 @@ func (j setJob) run(cmd *cobra.Command, admin *adminapi.Client, set adminapi.Que
 	return printErr
 }
 
-// send sends the requests of the job. label follows the count in the progress line.
-func (j setJob) send(cmd *cobra.Command, admin *adminapi.Client, set adminapi.QueueSet, label string) (results setResults, err error) {
+// send sends the requests of the job. preview is nil unless the user has confirmed it. label follows the count in the
+// progress line.
+func (j setJob) send(
+	cmd *cobra.Command, admin *adminapi.Client, set adminapi.QueueSet, preview setResults, label string,
+) (results setResults, err error) {
 	show, erase := showProgress(cmd, "queues "+label)
 	defer erase()
-	change := admin.PurgeQueues
-	if j.deletes {
-		change = admin.DeleteQueues
+	report := func(done int) { show(adminapi.Progress{Done: uint64(done), Total: uint64(len(set.Queues))}) }
+	var list []adminapi.QueueResult
+	switch {
+	case j.deletes:
+		list, err = admin.DeleteQueues(cmd.Context(), set, report)
+	case preview != nil && j.filter != adminapi.Filter{}:
+		list, err = j.purgePreviewed(cmd, admin, preview, report)
+	default:
+		list, err = admin.PurgeQueues(cmd.Context(), set, report)
 	}
-	list, err := change(cmd.Context(), set, func(done int) { show(adminapi.Progress{Done: uint64(done), Total: uint64(len(set.Queues))}) })
 	for _, x := range list {
 		r := bulkResult{QueueResult: x}
 		switch {
@@ -168,7 +178,44 @@ func (j setJob) send(cmd *cobra.Command, admin *adminapi.Client, set adminapi.Qu
 		}
 		results = append(results, r)
 	}
+	sum := results.sum()
+	if err == nil && preview == nil && needsMatch(j.filter) && sum.Done+sum.Kept == 0 && results.countFailed() == 0 {
+		return nil, errors.New("no dead letter in these queues matches --group or --origin (see: baton queue dead-letters QUEUE)")
+	}
 	return results, err
+}
+
+// purgePreviewed is like [adminapi.Client.PurgeQueues] for the queues for which a preview has succeeded. It excludes the
+// messages that have arrived since then. Each queue with a match needs its own request, because it has its own end.
+func (j setJob) purgePreviewed(
+	cmd *cobra.Command, admin *adminapi.Client, preview setResults, report func(done int),
+) (list []adminapi.QueueResult, ended error) {
+	for _, p := range preview {
+		r := adminapi.QueueResult{Queue: p.Queue}
+		switch {
+		case p.Failure != "":
+			continue
+		case p.Done+p.Kept == 0:
+			r.Finished = true
+		case ended != nil:
+			r = adminapi.NotAttempted(p.Queue)
+		default:
+			var err error
+			r.Progress, err = admin.PurgeSelection(cmd.Context(), p.Queue, &adminapi.Selection{Filter: j.filter, Before: p.End}, nil)
+			if err != nil {
+				r.Error = &adminapi.Error{Code: cli.ErrorCode(cmd, err), Message: err.Error()}
+			}
+			if _, isLost := errors.AsType[*adminapi.UnreachableError](err); isLost {
+				r.Error.Code = adminapi.CodeInDoubt
+			}
+			if r.EndsSet() {
+				ended = err
+			}
+		}
+		list = append(list, r)
+		report(len(list))
+	}
+	return list, ended
 }
 
 // print writes one line for each queue, and their sum. The queues for which the job has failed are last.
@@ -251,6 +298,7 @@ type setResults []bulkResult
 func (list setResults) sum() (sum adminapi.QueueResult) {
 	for _, r := range list {
 		sum.Done += r.Done
+		sum.Kept += r.Kept
 		sum.Unacked += r.Unacked
 		sum.SchedulesDeleted += r.SchedulesDeleted
 	}

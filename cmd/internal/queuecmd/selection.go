@@ -53,11 +53,16 @@ func (f *selectionFlags) selection() *adminapi.Selection {
 	return adminapi.NewSelection(f.refs, f.filter)
 }
 
+// needsMatch reports whether a command fails if the filter matches no message. That is so for a filter that has only
+// --group or --origin, because their values name existing dead letters.
+func needsMatch(filter adminapi.Filter) bool {
+	letters := adminapi.Filter{Group: filter.Group, Origin: filter.Origin}
+	return letters != adminapi.Filter{} && letters == filter
+}
+
 // checkMatches returns an error if --group or --origin is the only condition, and has matched no message in a queue.
 func (f *selectionFlags) checkMatches(queue string, matches uint64) error {
-	letters := adminapi.Filter{Group: f.filter.Group, Origin: f.filter.Origin}
-	onlyLetters := letters != adminapi.Filter{} && letters == f.filter && len(f.refs) == 0
-	if matches > 0 || !onlyLetters {
+	if matches > 0 || !needsMatch(f.filter) || len(f.refs) > 0 {
 		return nil
 	}
 	return fmt.Errorf("no dead letter in %s matches --group or --origin (see: baton queue dead-letters %s)",

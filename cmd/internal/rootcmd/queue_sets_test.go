@@ -128,6 +128,11 @@ func TestSelectionFlags(t *testing.T) {
 
 	q.expect("queue purge q --selector customer=7", cli.ExitUsage, "First matches:\n  q  4-1  ", fmt.Sprint("deletes ", n, " messages"))
 	q.expect("queue purge q --origin other --yes", cli.ExitFailure, "no dead letter")
+	q.send("other --body x")
+	for _, args := range []string{"q other --yes", "q other --dry-run", "--pattern q --yes"} {
+		q.expect("queue purge --origin typo "+args, cli.ExitFailure, "no dead letter")
+	}
+	q.expect("queue purge q other --text absent --yes", cli.ExitOK, "0 messages removed")
 	q.expect("queue purge q --message 4-1,4-9999 --yes", cli.ExitFailure, "1 purged", "not purged: 4-9999")
 	q.expect("queue move q --to r --selector customer=8 --yes", cli.ExitOK, "0 moved")
 	q.expect("audit list", cli.ExitOK, `q to r selector="customer=8"`, "q refs=4-1,4-9999")
