@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
@@ -130,23 +131,25 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 }
 
 // failoverTime returns the time until another node accepted connections, according to the nodes' logs.
-// The client's outage is longer, because it tries the hosts in turn.
+// It waits for that line, because the confirmations that a caller has seen can be from the old leader.
 func (h *hosts) failoverTime(since time.Time) time.Duration {
 	h.t.Helper()
 	var all []time.Duration
-	for i := 1; i <= 3; i++ {
-		b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
-		require.NoError(h.t, err)
-		for line := range strings.Lines(string(b)) {
-			stamp, ok := strings.CutPrefix(strings.Fields(line + " -")[0], "time=")
-			at, err := time.Parse(time.RFC3339Nano, stamp)
-			recent := ok && err == nil && at.After(since)
-			if recent && strings.Contains(line, `msg="accepting client connections"`) {
-				all = append(all, at.Sub(since))
+	require.EventuallyWithT(h.t, func(t *assert.CollectT) {
+		for i := 1; i <= 3; i++ {
+			b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
+			require.NoError(t, err)
+			for line := range strings.Lines(string(b)) {
+				stamp, ok := strings.CutPrefix(strings.Fields(line + " -")[0], "time=")
+				at, err := time.Parse(time.RFC3339Nano, stamp)
+				recent := ok && err == nil && at.After(since)
+				if recent && strings.Contains(line, `msg="accepting client connections"`) {
+					all = append(all, at.Sub(since))
+				}
 			}
 		}
-	}
-	require.NotEmpty(h.t, all, "no new leader was elected")
+		require.NotEmpty(t, all, "no new leader was elected")
+	}, patience, 50*time.Millisecond)
 	return slices.Min(all)
 }
 
