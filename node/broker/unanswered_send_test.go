@@ -250,3 +250,76 @@ func TestUnansweredSendWaitsWithoutAPlace(t *testing.T) {
 		f.requireWaits(6)
 	})
 }
+
+// A connection whose consumers have ended has no acknowledgement to hide, unless a transaction or the wait list holds one.
+func TestUnansweredSendOfAFormerConsumer(t *testing.T) {
+	const listMax = 4
+	small := func(c *broker.Config) {
+		c.InFlight = listMax
+		c.BatchRecords = listMax
+	}
+	// receive returns a connection that has received a message before the disk became full.
+	receive := func(f *fullDisk) (*consumer, broker.Delivery) {
+		f.free()
+		w := attach(f, f.b)
+		w.subscribe(f, "in", broker.Individual, 1)
+		w.publish(f, "in", 1, 1)
+		d := w.next(f, 1)[0]
+		f.isFull.Store(true)
+		f.b.CheckDisk()
+		return w, d
+	}
+	fillList := func(f *fullDisk, w *consumer, send func(*broker.Session) error) {
+		for range listMax + 1 {
+			require.NoError(f, send(w.sess))
+		}
+	}
+	for name, send := range unansweredSends {
+		t.Run(name, func(t *testing.T) {
+			withFullDisk(t, func(f *fullDisk) {
+				w, d := receive(f)
+				w.sess.Unsubscribe(d.Subscription)
+				w.subscribeTo(f, "/topic/events", 1)
+				fillList(f, w, send)
+				f.requireWaits(listMax + 1)
+				require.Empty(f, w.evicted)
+			}, small)
+		})
+	}
+	for name, tx := range map[string]string{"waiting acknowledgement": "", "acknowledgement in an open transaction": "tx"} {
+		t.Run(name, func(t *testing.T) {
+			withFullDisk(t, func(f *fullDisk) {
+				w, d := receive(f)
+				if tx != "" {
+					require.NoError(f, w.sess.Begin(tx, ""))
+				}
+				require.NoError(f, unansweredSends["send"](w.sess))
+				require.NoError(f, w.sess.Ack(d.Subscription, broker.Ref{Tag: d.Tag}, tx, ""))
+				w.sess.Unsubscribe(d.Subscription)
+				fillList(f, w, unansweredSends["send"])
+				batontest.AdvanceClock(31 * time.Second)
+				require.Len(f, w.evicted, 1)
+				f.free()
+			}, small)
+		})
+	}
+}
+
+func TestLargeBodyOfAFormerConsumerWaits(t *testing.T) {
+	for name, end := range map[string]func(*broker.Session, *broker.Subscription){
+		"unsubscribed": (*broker.Session).Unsubscribe,
+		"gone":         func(s *broker.Session, _ *broker.Subscription) { s.Depart() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFullDisk(t, func(f *fullDisk) {
+				w := attach(f, f.b)
+				end(w.sess, w.subscribe(f, "in", broker.Individual, 1))
+				time.AfterFunc(time.Hour, f.free)
+				began := time.Now()
+				require.NoError(f, w.sess.AwaitSpace(queueNamed("q"), 1<<20, "", false))
+				require.InDelta(f, time.Hour, time.Since(began), float64(time.Second))
+				batontest.AdvanceClock(2 * time.Hour)
+			}, func(c *broker.Config) { c.WaitingBytes = 1 << 10 })
+		})
+	}
+}

@@ -65,7 +65,7 @@ func (c transport) EndWait() {
 // client ID is released. The reader can then still read the sends that have arrived.
 //
 // The close of a client cannot pass the data that the server has not read. A heartbeat makes the client's host
-// reset the connection instead. That discards the data, so a connection that only produces gets no heartbeat,
+// reset the connection instead. That discards the data, so a connection that holds no messages gets no heartbeat,
 // unless its TCP state is unknown.
 func (c transport) CheckClient(paused time.Duration) {
 	if c.departed.Load() {
@@ -76,7 +76,7 @@ func (c transport) CheckClient(paused time.Duration) {
 		c.depart()
 		return
 	}
-	needsProbe := c.Session.Consumes() || !known
+	needsProbe := !known || c.Session.MayHoldMessages()
 	if needsProbe && paused >= broker.CheckInterval && !peer.Pending {
 		c.Write(c.handler.AppendHeartbeat)
 	}

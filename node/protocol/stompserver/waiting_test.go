@@ -2,6 +2,7 @@ package stompserver_test
 
 import (
 	"io"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
 	"baton/node/protocol/connector"
+	"baton/store/space"
 )
 
 // serveFullQueues runs a server with ActiveMQ's policy, in which a queue holds one message.
@@ -101,6 +103,35 @@ func TestHeartbeatsWhileReadingStops(t *testing.T) {
 		require.Equal(t, strings.Repeat("\n", len(beats)), string(beats))
 		wantNumbered(t, address, 100)
 	})
+}
+
+// A heartbeat makes the host of a closed client discard its untransmitted sends. Only a consumer must be probed.
+func TestFormerConsumerIsNotProbed(t *testing.T) {
+	for name, unsubscribes := range map[string]bool{"consumer": false, "former consumer": true} {
+		memnet.Run(t, name, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
+				c.Space = func() space.State { return space.State{Exhausted: true} }
+				c.InFlight = 2
+			})
+			b.CheckDisk()
+			_, address := startUnbuffered(t, new(tcpState).serve, func(cfg *config) { cfg.Broker = b })
+			p := dialRaw(t, address)
+			p.connect("1.2")
+			p.subscribe("in", "client-individual")
+			if unsubscribes {
+				p.frame("UNSUBSCRIBE", "id:s-in", "receipt:r")
+				p.wantReceipt("r")
+			}
+			p.writeInBackground(numberedSends(10, 1), func() {})
+			p.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+			_, err := p.Socket.Read(make([]byte, 1))
+			if unsubscribes {
+				require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+			} else {
+				require.NoError(t, err)
+			}
+		})
+	}
 }
 
 // A broken connection returns its unacknowledged messages, although the server has stopped reading it.

@@ -45,3 +45,10 @@ func (l *subscriptionList) hasAckingConsumer() bool {
 	defer l.mu.Unlock()
 	return slices.ContainsFunc(l.list, func(sub *Subscription) bool { return sub.mode != Auto })
 }
+
+// hasStoredConsumer reports whether any subscription acknowledges the messages of a persistent queue.
+func (l *subscriptionList) hasStoredConsumer() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.list, (*Subscription).acknowledgesStored)
+}

@@ -30,7 +30,7 @@ func (r retryingProposer) Propose(b *record.Batch, done func(proposal.Outcome)) 
 	began := core.cfg.Now()
 	for isRefused {
 		core.sendWaits.End(&r.answer.wait) // a full disk is no stall of the leader
-		hidesAcks := s.Consumes() && s.peer.HasAckingConsumer()
+		hidesAcks := s.peer.HasStoredConsumer()
 		hasTimedOut := hidesAcks && core.cfg.Now().Sub(began) >= policy.Default().Limits.Timeout()
 		if hasTimedOut || !sleep.For(s.ctx, capacity.PollInterval) {
 			done(refusal)

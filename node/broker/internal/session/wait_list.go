@@ -236,7 +236,17 @@ func (l *waitList) tryAppend(x *waitingOp) error {
 // hidesAcksLocked reports whether the wait keeps the acknowledgements of a consumer unread. They might free the store,
 // so that wait needs a time limit. The caller holds l.mu.
 func (l *waitList) hidesAcksLocked() bool {
-	return l.session.Consumes() && !l.dropsAcks.Load() && (l.stopsReaderLocked() || l.awaitsUpload)
+	return (l.stopsReaderLocked() || l.awaitsUpload) && !l.dropsAcks.Load() && l.mayHoldMessagesLocked()
+}
+
+// mayHoldMessagesLocked is Session.MayHoldMessages for a caller that holds l.mu.
+func (l *waitList) mayHoldMessagesLocked() bool {
+	s := l.session
+	if !s.Consumes() {
+		return false
+	}
+	hasTransaction := s.open.memory.Load() > 0
+	return hasTransaction || s.peer.HasStoredConsumer() || slices.ContainsFunc(l.ops, func(x *waitingOp) bool { return x.consumes })
 }
 
 // limitWaitLocked schedules another attempt of the operation that holds up the others, if the wait hides
