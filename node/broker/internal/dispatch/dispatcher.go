@@ -293,6 +293,20 @@ func (d *dispatcher) putLocked(p *queue.Payload, limit queue.Limit) (disconnect 
 	return disconnect
 }
 
+// dropExpiredLocked is like [queue.Queue.DropExpired]. It drops nothing from a temporary queue that has dead letters,
+// because such letters would stay in memory while the store is full. The caller holds d.mu.
+func (d *dispatcher) dropExpiredLocked() bool {
+	_, isTemporary := d.role.(*temporaryQueue)
+	if isTemporary && d.policy.DeadLetterTemporary {
+		return false
+	}
+	dropped := d.queue.DropExpired(d.hub.Config.Now().UnixMilli())
+	if dropped {
+		d.afterChange()
+	}
+	return dropped
+}
+
 // discardQueue closes an in-memory queue, drops its messages and stops its timer. Later calls do nothing.
 func (d *dispatcher) discardQueue() {
 	d.mu.Lock()

@@ -62,6 +62,16 @@ func (e *elasticQueues) weigh(d *dispatcher, newest *queue.Payload) (weight floa
 	return weightOf(lag), lag.Held > 0 && !d.queue.HoldsOnly(newest)
 }
 
+// dropExpired drops some expired messages of each listed queue, and reports whether it has dropped any.
+func (e *elasticQueues) dropExpired() (dropped bool) {
+	for _, d := range e.snapshot() {
+		d.mu.Lock()
+		dropped = d.dropExpiredLocked() || dropped
+		d.mu.Unlock()
+	}
+	return dropped
+}
+
 // A holder is a connection with its elastic queues.
 type holder struct {
 	peer   *Peer
@@ -99,8 +109,9 @@ func (e *elasticQueues) rankHolders(newest *queue.Payload) []*holder {
 // elasticRoom returns the bytes that all elastic messages may use.
 func (h *Hub) elasticRoom() int64 { return max(h.inMemory.Limit()-h.inMemory.Used(), 0) }
 
-// disconnectSlowest closes connections if the elastic messages exceed their room after the publication of newest. It
-// then frees a sixteenth of the room, so that one ranking serves many messages. The caller holds no queue's lock.
+// disconnectSlowest frees memory if the elastic messages exceed their room after the publication of newest. It drops
+// expired messages, and then closes connections until a sixteenth of the room is free, so that one ranking serves many
+// messages. The caller holds no queue's lock.
 func (h *Hub) disconnectSlowest(newest *queue.Payload) {
 	if h.elastic.Used() <= h.elasticRoom() {
 		return
@@ -111,8 +122,11 @@ func (h *Hub) disconnectSlowest(newest *queue.Payload) {
 	if h.elastic.Used() <= room {
 		return // another publisher has freed the memory
 	}
+	target := room - room/16
+	for h.elastic.Used() > target && h.elasticQueues.dropExpired() {
+	}
 	for _, x := range h.elasticQueues.rankHolders(newest) {
-		if h.elastic.Used() <= room-room/16 {
+		if h.elastic.Used() <= target {
 			return
 		}
 		dropped := 0

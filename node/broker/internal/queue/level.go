@@ -79,11 +79,16 @@ func (l *level) isUnused() bool {
 func (l *level) isScanning() bool { return l.removed != nil }
 
 func (l *level) removeWaiting(i int) {
-	if m := l.waiting[i]; m.returned {
+	l.forgetReturn(l.waiting[i])
+	l.waiting = removeAt(l.waiting, i)
+}
+
+// forgetReturn removes a message that leaves l.waiting from l.returned.
+func (l *level) forgetReturn(m *Message) {
+	if m.returned {
 		m.returned = false
 		l.returned = l.returned.without(m.Sequence)
 	}
-	l.waiting = removeAt(l.waiting, i)
 }
 
 // removeAt removes list[i] by moving the elements on its shorter side. It returns nil if the list

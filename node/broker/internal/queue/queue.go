@@ -75,6 +75,7 @@ type Queue struct {
 	overflowed bool                          // the backlog was dropped, and so are all later messages; see Put
 	elastic    int                           // bytes of the elastic messages
 	lag        lag                           // see Lag
+	sweptAt    int64                         // time in Unix milliseconds at which DropExpired last examined all messages
 
 	cached int64       // bytes of cached contents
 	recent rateCounter // recent delivery rate; only tunes read-ahead

@@ -32,6 +32,8 @@ const (
 // expired.
 const Expired = "the message expired"
 
+var expiredCause = Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}
+
 // rejected is the cause for a message that is dead-lettered or dropped at its first nack.
 const rejected = "rejected by the consumer"
 
@@ -422,7 +424,7 @@ func (q *Queue) makeWaiting(list []*Message) {
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	expired := m.Deadline != 0 && (now >= m.Deadline || reject == Expired)
 	if expired {
-		return Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
+		return expiredCause, true
 	}
 	if reject != notRejected && !q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
