@@ -116,6 +116,10 @@ var intended = map[string]func(d difference) bool{
 			return strings.Contains(d.activeMQ, label) && toTopic && !d.followsSubscription(label)
 		})
 	},
+	"virtual-topic-transaction": func(d difference) bool {
+		remaining := slices.DeleteFunc(strings.Fields(d.baton), d.createsGroupBeforeCommit)
+		return d.is("messages") && d.subscription().uses(groupA) && slices.Equal(remaining, strings.Fields(d.activeMQ))
+	},
 	"browser-redelivery": func(d difference) bool {
 		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount",
 			"property JMSXGroupFirstForConsumer")
@@ -290,6 +294,18 @@ func (d difference) followsSubscription(label string) bool {
 	})
 }
 
+// createsGroupBeforeCommit reports whether a message went to the virtual topic in a transaction, and a later send of that
+// transaction was the first use of groupA.
+func (d difference) createsGroupBeforeCommit(label string) bool {
+	sent := d.indexOf(label)
+	created := slices.IndexFunc(d.steps, func(s step) bool { return s.client != "browser" && s.uses(groupA) })
+	if sent < 0 || created <= sent || !d.steps[sent].uses(virtualA) {
+		return false
+	}
+	end := sent + slices.IndexFunc(d.steps[sent:], func(s step) bool { return s.op != "send" || s.client != d.steps[sent].client })
+	return created < end && d.steps[end].op == "commit" && d.steps[end].client == d.steps[sent].client
+}
+
 // followsRollback reports whether the client of the step has only received messages since a rollback.
 func (d difference) followsRollback() bool {
 	for _, s := range slices.Backward(d.steps[:d.step]) {
@@ -342,6 +358,13 @@ func (s step) jmsPrefetch() int {
 	value, _, _ := strings.Cut(options, "&")
 	n, _ := strconv.Atoi(value)
 	return n
+}
+
+// uses reports whether a step names a destination, which is in JMS notation.
+func (s step) uses(destination string) bool {
+	_, name, _ := strings.Cut(destination, "://")
+	own, _, _ := strings.Cut(s.args["destination"], "?")
+	return strings.HasSuffix(own, "/"+name)
 }
 
 func (s step) isScheduled() bool {
