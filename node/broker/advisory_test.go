@@ -148,8 +148,8 @@ func TestStalledAdvisorySubscriberIsDisconnected(t *testing.T) {
 			c.sess.Temporaries.Delete(topic)
 		}
 		synctest.Wait()
-		require.Len(t, watcher.evicted, 1)
-		require.Contains(t, watcher.evicted[0], "advisories are unread")
+		require.Len(t, watcher.evictions(), 1)
+		require.Contains(t, watcher.evictions()[0], "advisories are unread")
 	})
 }
 

@@ -87,6 +87,13 @@ func (c *consumer) Evict(why string) {
 	c.evicted = append(c.evicted, why)
 }
 
+// evictions returns the reasons that Evict has received.
+func (c *consumer) evictions() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.evicted)
+}
+
 func (c *consumer) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

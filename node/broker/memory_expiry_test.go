@@ -37,7 +37,7 @@ func TestExpiredMessagesFreeTheMemoryOfAPausedConsumer(t *testing.T) {
 					c.sendExpiring(t, name, 200)
 				}
 				require.LessOrEqual(t, b.Stats().MemoryBytes, int64(topicMemory))
-				require.Empty(t, c.evicted)
+				require.Empty(t, c.evictions())
 
 				batontest.AdvanceClock(time.Second)
 				require.Equal(t, sequence(3), c.drain(t))
@@ -76,7 +76,7 @@ func TestLargeMessageReplacesManyExpiredOnes(t *testing.T) {
 			batontest.AdvanceClock(time.Second)
 			c.sendSized(t, name, large)
 			require.Len(t, c.drain(t), 3, name)
-			require.Empty(t, c.evicted, name)
+			require.Empty(t, c.evictions(), name)
 			requireNoBacklog(t, b)
 		})
 	}

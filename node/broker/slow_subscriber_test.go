@@ -316,7 +316,7 @@ func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 		for i, body := range sequence(10) {
 			p.post(t, "/topic/t", body, "")
 			synctest.Wait()
-			require.Equal(t, i >= 5, len(slow.evicted) == 1, "after message %d", i)
+			require.Equal(t, i >= 5, len(slow.evictions()) == 1, "after message %d", i)
 		}
 		require.Equal(t, sequence(2), slow.drain(t))
 		require.Equal(t, sequence(10), fast.drain(t))

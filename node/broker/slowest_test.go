@@ -60,15 +60,15 @@ func TestDefaultBacklogUsesAllFreeMemory(t *testing.T) {
 					c.sendSized(t, x.to, 10_000)
 				}
 				require.Len(t, c.drain(t), 100)
-				require.Empty(t, c.evicted)
+				require.Empty(t, c.evictions())
 
 				for range 110 {
 					c.sendSized(t, x.to, 10_000)
 					synctest.Wait()
 				}
-				require.Len(t, c.evicted, 1)
-				require.Contains(t, c.evicted[0], "--memory, share topics")
-				require.Contains(t, c.evicted[0], "use a durable subscription")
+				require.Len(t, c.evictions(), 1)
+				require.Contains(t, c.evictions()[0], "--memory, share topics")
+				require.Contains(t, c.evictions()[0], "use a durable subscription")
 				require.Zero(t, b.Stats().MemoryBytes, "the memory is free before the connection has closed")
 				require.Len(t, c.drain(t), 1, "no message follows the gap")
 				require.EqualValues(t, 109, b.Stats().Dropped)
@@ -118,7 +118,7 @@ func TestStalledConnectionsYieldToReader(t *testing.T) {
 			require.NoError(t, reader.sess.Drain())
 			require.LessOrEqual(t, b.Stats().MemoryBytes, int64(topicMemory))
 			require.Len(t, reader.drain(t), 26)
-			require.Empty(t, reader.evicted)
+			require.Empty(t, reader.evictions())
 			require.InDelta(t, 6, b.Stats().DisconnectedSubscribers, 5, "some stalled connections stay")
 			require.NotEmpty(t, b.Admin().Workload().Losses)
 		})
@@ -142,9 +142,9 @@ func TestFloodDisconnectsOnlyItsSubscriber(t *testing.T) {
 			flooded.sendSized(t, "/topic/flood", 10_000)
 			batontest.AdvanceClock(5 * time.Millisecond)
 		}
-		require.Len(t, flooded.evicted, 1)
-		require.Empty(t, idle.evicted)
-		require.Empty(t, batch.evicted)
+		require.Len(t, flooded.evictions(), 1)
+		require.Empty(t, idle.evictions())
+		require.Empty(t, batch.evictions())
 	})
 }
 
@@ -168,7 +168,7 @@ func TestSubscribersShareTheirPayloads(t *testing.T) {
 		require.Zero(t, b.Stats().Dropped, "a payload counts once")
 		publish(25)
 		require.EqualValues(t, subscribers, b.Stats().DisconnectedSubscribers)
-		require.Empty(t, reader.evicted)
+		require.Empty(t, reader.evictions())
 		requireNoBacklog(t, b)
 	})
 }
@@ -216,7 +216,7 @@ func TestReaderStaysWhileExplicitPoliciesFillTheMemory(t *testing.T) {
 			reader.post(t, "/topic/t", body, "")
 			require.Equal(t, []string{body}, reader.drain(t))
 		}
-		require.Empty(t, reader.evicted)
+		require.Empty(t, reader.evictions())
 	})
 }
 
@@ -246,7 +246,7 @@ func TestSubscriberGetsEveryMessageOrAnError(t *testing.T) {
 		subscribers := make([]*subscriber, 8)
 		finish := func(s *subscriber) {
 			s.got = append(s.got, s.drain(t)...)
-			if len(s.evicted) > 0 {
+			if len(s.evictions()) > 0 {
 				s.want = s.want[:len(s.got)]
 			}
 			require.True(t, slices.Equal(s.want, s.got), "%d of %d messages", len(s.got), len(s.want))
@@ -257,7 +257,7 @@ func TestSubscriberGetsEveryMessageOrAnError(t *testing.T) {
 			to := sources[rng.IntN(2)]
 			body := fmt.Sprintf("%*d", rng.IntN(4000), n)
 			for i, s := range subscribers {
-				if s != nil && len(s.evicted) > 0 {
+				if s != nil && len(s.evictions()) > 0 {
 					finish(s)
 					s = nil
 				}
@@ -299,8 +299,8 @@ func TestSubscriberHearsOfNackWithoutRedelivery(t *testing.T) {
 				require.NoError(t, c.sess.Commit("tx", ""))
 				synctest.Wait()
 				require.EqualValues(t, 1, b.Stats().Dropped)
-				require.Len(t, c.evicted, errors)
-				for _, why := range c.evicted {
+				require.Len(t, c.evictions(), errors)
+				for _, why := range c.evictions() {
 					require.Contains(t, why, "--memory, share topics")
 				}
 			})

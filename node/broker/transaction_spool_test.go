@@ -210,7 +210,7 @@ func TestTransactionFailsWithoutMemoryAndDisk(t *testing.T) {
 		err := f.send(queueNamed("out"), "a", poolMemory)
 		require.ErrorIs(t, err, errBrokenIO)
 		f.worker.sess.SendFailed(err)
-		require.Len(t, f.worker.evicted, 1, "the input returns without a failed delivery")
+		require.Len(t, f.worker.evictions(), 1, "the input returns without a failed delivery")
 	})
 }
 

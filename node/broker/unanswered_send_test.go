@@ -208,7 +208,7 @@ func TestWaitThatHidesAcknowledgementsEnds(t *testing.T) {
 				batontest.AdvanceClock(time.Hour)
 				go pause(w.sess)
 				requireRefusalAfter(f, w, "", 30*time.Second)
-				require.Len(f, w.evicted, 1)
+				require.Len(f, w.evictions(), 1)
 				f.free()
 			}, small)
 		})
@@ -245,8 +245,8 @@ func TestUnansweredSendWaitsWithoutAPlace(t *testing.T) {
 		}
 		require.NoError(f, script.sess.Close(false))
 		batontest.AdvanceClock(2 * time.Second)
-		require.Empty(f, script.evicted)
-		require.Contains(f, strings.Join(application.evicted, ""), "too many connections")
+		require.Empty(f, script.evictions())
+		require.Contains(f, strings.Join(application.evictions(), ""), "too many connections")
 		f.requireWaits(6)
 	})
 }
@@ -282,7 +282,7 @@ func TestUnansweredSendOfAFormerConsumer(t *testing.T) {
 				w.subscribeTo(f, "/topic/events", 1)
 				fillList(f, w, send)
 				f.requireWaits(listMax + 1)
-				require.Empty(f, w.evicted)
+				require.Empty(f, w.evictions())
 			}, small)
 		})
 	}
@@ -298,7 +298,7 @@ func TestUnansweredSendOfAFormerConsumer(t *testing.T) {
 				w.sess.Unsubscribe(d.Subscription)
 				fillList(f, w, unansweredSends["send"])
 				batontest.AdvanceClock(31 * time.Second)
-				require.Len(f, w.evicted, 1)
+				require.Len(f, w.evictions(), 1)
 				f.free()
 			}, small)
 		})

@@ -130,7 +130,7 @@ func TestNoAckTakesEffectAfterAFailedSend(t *testing.T) {
 					fail(f, acknowledge)
 					f.ack(2)
 					require.Equal(t, 3, f.log.Depth("in"))
-					require.Len(t, f.worker.evicted, 1)
+					require.Len(t, f.worker.evictions(), 1)
 					f.requireNoFailedDelivery()
 				})
 			})
@@ -151,7 +151,7 @@ func TestJMSCommitGetsNoAnswerAfterAFailedSend(t *testing.T) {
 		f.commit(2)
 		require.ErrorIs(t, f.worker.outcomes()["result"], broker.ErrFull)
 		require.NotContains(t, f.worker.outcomes(), "commit")
-		require.Len(t, f.worker.evicted, 1)
+		require.Len(t, f.worker.evictions(), 1)
 		f.requireNoFailedDelivery()
 	})
 }
@@ -163,7 +163,7 @@ func TestAckTakesEffectAfterAPermanentRefusal(t *testing.T) {
 		f.worker.sess.SendFailed(broker.ErrNoTemporary)
 		f.ack(1)
 		require.Equal(t, 2, f.log.Depth("in"))
-		require.Empty(t, f.worker.evicted)
+		require.Empty(t, f.worker.evictions())
 	})
 }
 
@@ -179,7 +179,7 @@ func TestOtherJMSSessionsOvertakeASynchronousSend(t *testing.T) {
 
 		batontest.AdvanceClock(time.Minute)
 		require.ErrorIs(t, f.worker.outcomes()["blocked"], broker.ErrFull)
-		require.Empty(t, f.worker.evicted, "the exception tells the sender")
+		require.Empty(t, f.worker.evictions(), "the exception tells the sender")
 		f.ack(2)
 		require.Equal(t, 1, f.log.Depth("in"))
 	})

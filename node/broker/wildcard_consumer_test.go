@@ -30,9 +30,9 @@ func TestWildcardConsumersOfLaterQueuesAreLimited(t *testing.T) {
 			synctest.Wait()
 			require.LessOrEqual(t, b.Stats().Subscriptions, limit*9/10)
 		}
-		require.Len(t, greedy.evicted, 1)
-		require.Contains(t, greedy.evicted[0], "--max-consumers")
-		require.Empty(t, modest.evicted)
+		require.Len(t, greedy.evictions(), 1)
+		require.Contains(t, greedy.evictions()[0], "--max-consumers")
+		require.Empty(t, modest.evictions())
 		require.Equal(t, queues, modest.count())
 
 		require.NoError(t, greedy.sess.Close(true))
