@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -19,8 +20,6 @@ import (
 	"baton/cmd/baton/docs"
 	"baton/cmd/batontest"
 	"baton/demo/cluster"
-	"baton/node/adminapi"
-	"baton/node/auth/certs"
 )
 
 // browser controls one tab of headless Chromium with the DevTools protocol.
@@ -123,6 +122,32 @@ func (b *browser) counter(id string) int {
 	return n
 }
 
+// killLeader kills the leader during a send, and waits until the example page has resent it.
+func (b *browser) killLeader(c *cluster.Cluster) {
+	failOverInDoubt(b.t, c, func() int {
+		await(b.t, "a send is unconfirmed", func() bool { return b.counter("sent") > b.counter("confirmed") })
+		return b.counter("confirmed")
+	})
+	b.awaitNewMessage()
+	require.Positive(b.t, b.counter("resent"))
+}
+
+// awaitNewMessage waits until the example page receives a message that it has not yet created.
+func (b *browser) awaitNewMessage() {
+	sent := b.counter("sent")
+	await(b.t, "the page uses the new leader", func() bool { return b.counter("received") > sent })
+}
+
+// pause stops the producer of the example page, and waits until every message is confirmed and received.
+func (b *browser) pause() (sent int, queue string) {
+	b.evaluate("document.getElementById('pause').click()")
+	sent = b.counter("sent")
+	await(b.t, "every message is confirmed and received", func() bool {
+		return b.counter("confirmed") == sent && b.counter("received") == sent
+	})
+	return sent, b.evaluate("queue.replace('/queue/', '')")
+}
+
 func TestBrowserExampleSurvivesFailover(t *testing.T) {
 	batontest.Long(t, "starts Chromium and a cluster")
 	t.Parallel()
@@ -137,41 +162,27 @@ func TestBrowserExampleSurvivesFailover(t *testing.T) {
 	clients := baton(t, "", "client", "list", "--endpoints", c.AdminAddresses()[leaderOf(t, c)])
 	require.Regexp(t, `browser example.* STOMP 1.2 over WebSocket .* -\n`, clients.stdout, "the page must have no risky settings")
 
-	failOverInDoubt(t, c, func() int {
-		await(t, "a send is unconfirmed", func() bool { return page.counter("sent") > page.counter("confirmed") })
-		return page.counter("confirmed")
-	})
-	sent := page.counter("sent")
-	await(t, "the page uses the new leader", func() bool { return page.counter("received") > sent })
-	require.Positive(t, page.counter("resent"))
-
-	page.evaluate("document.getElementById('pause').click()")
-	sent = page.counter("sent")
-	await(t, "every message is confirmed and received", func() bool {
-		return page.counter("confirmed") == sent && page.counter("received") == sent
-	})
-	queue := page.evaluate("queue.replace('/queue/', '')")
+	page.killLeader(c)
+	_, queue := page.pause()
 	await(t, "every message is acknowledged", func() bool { return depthNow(c, queue) == 0 })
 }
 
+// TestBrowserExampleWithTLS runs the page with a login through a kill and a freeze of the leader.
 // Chromium cancels a WebSocket connection if the server requests a client certificate.
-func TestBrowserLogsInOverTLS(t *testing.T) {
+func TestBrowserExampleWithTLS(t *testing.T) {
 	batontest.Long(t, "starts Chromium and a cluster")
+	t.Parallel()
 	page := startBrowser(t, "--ignore-certificate-errors")
-	dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
-	users := filepath.Join(dir, "users.yaml")
-	added := baton(t, "a long password\n", "user", "add", "web", "--users", users, "--own-passcode", "--send", "browser.>",
-		"--receive", "browser.>")
-	require.Zero(t, added.code, added.stderr)
-	operator, err := certs.Open(certs.FilesIn(filepath.Join(dir, "operator")), "", nil)
-	require.NoError(t, err)
-	c := launch(t, func(cfg *cluster.Config) {
-		cfg.Nodes, cfg.BrowserExample = 1, docs.BrowserExample
-		cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--users", users}
-		cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
-	})
-	page.call("Page.navigate", map[string]any{"url": c.BrowserExampleURL() + "?nodes=wss://" + c.StompAddresses()[0]})
+	credentials := newExampleCredentials(t)
+	c := launchRecording(t, credentials, func(cfg *cluster.Config) { cfg.BrowserExample = docs.BrowserExample })
+	page.call("Page.navigate", map[string]any{"url": c.BrowserExampleURL() + "?nodes=wss://" + strings.Join(c.StompAddresses(), ",wss://")})
 	await(t, "the page has loaded", func() bool { return page.counter("sent") > 0 })
-	page.evaluate("$('login').value = 'web'; $('passcode').value = 'a long password'; $('settings').requestSubmit()")
+	page.evaluate(fmt.Sprintf("$('login').value = 'app'; $('passcode').value = %q; $('settings').requestSubmit()", credentials.password))
 	await(t, "the page receives messages", func() bool { return page.counter("received") > 0 })
+
+	page.killLeader(c.Cluster)
+	freezeLeader(t, c.Cluster)
+	page.awaitNewMessage()
+	sent, queue := page.pause()
+	c.requireRecord(t, queue, taskBodies(1, sent+1))
 }

@@ -17,6 +17,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/demo/cluster"
+	"baton/node/client"
 )
 
 // Environment variables that locate the client libraries. ".ci/setup --env" prints the paths.
@@ -73,7 +74,6 @@ type example struct {
 	command  func(role string) *exec.Cmd // role is "produce" or "consume"
 	env      []string
 	openWire bool
-	tlsDir   string // client certificates, if the cluster requires TLS
 }
 
 func examplePath(t *testing.T, name string) string {
@@ -136,6 +136,7 @@ type exampleOutput struct {
 	repeated  int            // lines that repeat a body
 	unflagged int            // repeated lines without "(redelivered)"
 	other     []string
+	ended     chan struct{} // closed at the end of the output
 }
 
 var exampleLine = regexp.MustCompile(`^(?:confirmed|received) (.*?)( \(redelivered\))?$`)
@@ -164,27 +165,41 @@ func (o *exampleOutput) count() int {
 	return len(o.bodies)
 }
 
-// awaitCount waits for n distinct bodies. The time limit applies to each further body, because the total
-// time depends on the load of the machine.
+// awaitCount waits for n distinct bodies, and fails at once if the program exits without them. The time limit applies
+// to each further body, because the total time depends on the load of the machine.
 func (o *exampleOutput) awaitCount(t *testing.T, what string, n int) {
 	t.Helper()
-	// The first body also waits for the start of the program. A JVM gets the same time as in activeMQ.
-	require.Eventually(t, func() bool { return o.count() > 0 }, 3*patience, 10*time.Millisecond, "the program starts")
 	for count := o.count(); count < n; count = o.count() {
-		await(t, what, func() bool { return o.count() > count })
+		limit := patience
+		if count == 0 {
+			limit *= 3 // the program must start; a JVM gets the same time as in activeMQ
+		}
+		require.Eventually(t, func() bool { return o.hasEnded() || o.count() > count }, limit, 2*time.Millisecond, what)
+		require.Greater(t, o.count(), count, "%s: the program has exited", what)
 	}
 }
 
-// start starts cmd against c. wait returns when cmd has exited and its output is complete.
-func (e example) start(t *testing.T, c *cluster.Cluster, cmd *exec.Cmd) (o *exampleOutput, wait func() error) {
-	brokers := uri(c)
-	if e.openWire {
-		brokers = "tcp://" + strings.Join(c.OpenWireAddresses(), ",tcp://")
+func (o *exampleOutput) hasEnded() bool {
+	select {
+	case <-o.ended:
+		return true
+	default:
+		return false
 	}
+}
+
+// brokers returns the value of BROKERS for c.
+func (e example) brokers(c *cluster.Cluster, useTLS bool) string {
+	if !e.openWire {
+		return uri(c)
+	}
+	failover := client.JMSURI(c.OpenWireAddresses(), useTLS)
+	return failover[strings.Index(failover, "(")+1 : strings.Index(failover, ")")]
+}
+
+// start starts cmd. wait returns when cmd has exited and its output is complete.
+func (e example) start(t *testing.T, brokers string, cmd *exec.Cmd) (o *exampleOutput, wait func() error) {
 	cmd.Env = append(append(os.Environ(), "BROKERS="+brokers), e.env...)
-	if e.tlsDir != "" {
-		cmd.Env = append(cmd.Env, "TLS_CA="+e.tlsDir+"/ca.crt", "TLS_CERT="+e.tlsDir+"/tls.crt", "TLS_KEY="+e.tlsDir+"/tls.key")
-	}
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	log, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
@@ -193,19 +208,18 @@ func (e example) start(t *testing.T, c *cluster.Cluster, cmd *exec.Cmd) (o *exam
 	cmd.Stderr = log
 	require.NoError(t, cmd.Start())
 
-	o = &exampleOutput{bodies: map[string]int{}}
+	o = &exampleOutput{bodies: map[string]int{}, ended: make(chan struct{})}
 	lines := make(chan string)
-	done := make(chan struct{})
 	go eachLine(out, lines)
 	go func() {
-		defer close(done)
+		defer close(o.ended)
 		for line := range lines {
 			o.add(line)
 		}
 	}()
 	wait = sync.OnceValue(func() error {
 		defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
-		<-done
+		<-o.ended
 		return cmd.Wait()
 	})
 	t.Cleanup(func() {
@@ -243,68 +257,21 @@ func failOverInDoubt(t *testing.T, c *cluster.Cluster, confirmed func() int) {
 	require.NoError(t, c.Start(leader))
 }
 
-// produce kills the leader while the producer is sending. It checks that the producer confirms
-// every line and that the queue holds no duplicate. It returns the confirmed bodies.
-func (e example) produce(t *testing.T, c *cluster.Cluster) (bodies []string) {
-	cmd := e.command("produce")
-	stdin, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	o, wait := e.start(t, c, cmd)
-
-	// The input stays ahead of the producer, so that the kill interrupts a send.
-	const ahead = 50
-	stop := make(chan struct{})
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		defer stdin.Close()
-		for {
-			for len(bodies) < o.count()+ahead {
-				bodies = append(bodies, fmt.Sprint("task ", len(bodies)))
-				fmt.Fprintln(stdin, bodies[len(bodies)-1])
-			}
-			select {
-			case <-stop:
-				return
-			case <-t.Context().Done():
-				return
-			case <-time.After(time.Millisecond):
-			}
-		}
-	}()
-	await(t, "the producer sends", func() bool { return o.count() > ahead })
-	failOverInDoubt(t, c, o.count)
-	before := o.count()
-	await(t, "the producer sends to the new leader", func() bool { return o.count() > before+ahead })
-	close(stop)
-	<-stopped
-
-	require.NoError(t, wait())
-	require.Len(t, o.bodies, len(bodies), "confirmed messages")
-	await(t, "the queue holds the confirmed messages", func() bool { return depthNow(c, "tasks") >= len(bodies) })
-	require.Equal(t, len(bodies), depthOf(t, c, "tasks"), "a resent message was stored twice")
-	return bodies
-}
-
-// consume adds a backlog to the bodies that the queue already holds, and kills leaders while the
-// consumer receives them. It checks that the consumer receives and acknowledges every message.
-func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kills int) *exampleOutput {
-	target := []string{"--uri", uri(c)}
-	if e.tlsDir != "" {
-		target = []string{"--uri", "failover:(stomp+ssl://" + strings.Join(c.StompAddresses(), ",stomp+ssl://") + ")",
-			"--ca", e.tlsDir + "/ca.crt", "--cert", e.tlsDir + "/tls.crt"}
-	}
+// consume sends a backlog, and kills leaders while the consumer receives it.
+// It checks that the consumer receives and acknowledges every message.
+func (e example) consume(t *testing.T, c *cluster.Cluster, kills int) *exampleOutput {
+	var bodies []string
 	send := func(n int) {
 		first := len(bodies)
 		for i := range n {
 			bodies = append(bodies, fmt.Sprint("task ", first+i))
 		}
-		sent := baton(t, strings.Join(bodies[first:], "\n")+"\n", append([]string{"send", "tasks", "--window", "256"}, target...)...)
+		sent := baton(t, strings.Join(bodies[first:], "\n")+"\n", "send", "tasks", "--window", "256", "--uri", uri(c))
 		require.Zero(t, sent.code, sent.stderr)
 	}
 	send(1000 * kills)
 	cmd := e.command("consume")
-	o, wait := e.start(t, c, cmd)
+	o, wait := e.start(t, e.brokers(c, false), cmd)
 	for i := range kills {
 		killAfter := (3*i + 1) * len(bodies) / (3 * kills)
 		o.awaitCount(t, "the consumer receives", killAfter+1)
@@ -319,37 +286,6 @@ func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kill
 		require.NotZero(t, o.bodies[body], "%q was confirmed but not received", body)
 	}
 	return o
-}
-
-// TestClientExamples runs the producer and the consumer of each example through a leader kill.
-func TestClientExamples(t *testing.T) {
-	batontest.Long(t, "launches a cluster per example")
-	t.Parallel()
-	for name, prepare := range map[string]func(*testing.T) example{
-		"Python from Debian": pythonExample,
-		"Python from PyPI":   pyPIExample,
-		"Node.js":            nodeExample,
-		"Go":                 goExample,
-		"JMS":                jmsExample,
-		"Spring Boot":        springBootExample,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			e, c := prepare(t), launch(t, nil)
-			e.consume(t, c, e.produce(t, c), 1)
-		})
-	}
-}
-
-func TestPythonExampleWithMutualTLS(t *testing.T) {
-	batontest.Long(t, "launches a cluster")
-	e := pythonExample(t)
-	dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
-	e.tlsDir = filepath.Join(dir, "operator")
-	c := launch(t, func(cfg *cluster.Config) {
-		cfg.NodeArgs = []string{"--tls", filepath.Join(dir, "{node}"), "--plain", "admin"}
-	})
-	e.consume(t, c, e.produce(t, c), 1)
 }
 
 // TestSpringBoot runs the Spring Boot consumer through three leader kills, in the two listener
@@ -368,13 +304,13 @@ func TestSpringBoot(t *testing.T) {
 	// received under an alias can arrive again under its original ID.
 	t.Run("auto", func(t *testing.T) {
 		e.env = mode("false")
-		require.Zero(t, e.consume(t, c, nil, 1).unflagged, "duplicates without JMSRedelivered")
-		e.consume(t, c, nil, kills) // no confirmed message is lost in repeated failovers
+		require.Zero(t, e.consume(t, c, 1).unflagged, "duplicates without JMSRedelivered")
+		e.consume(t, c, kills) // no confirmed message is lost in repeated failovers
 	})
 	// Each message has its own transaction, so a kill interrupts at most one commit.
 	t.Run("transacted", func(t *testing.T) {
 		e.env = mode("true")
-		require.LessOrEqual(t, e.consume(t, c, nil, kills).repeated, kills)
+		require.LessOrEqual(t, e.consume(t, c, kills).repeated, kills)
 	})
 }
 
@@ -394,21 +330,4 @@ func TestClientGuideQuotesThePythonExample(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, pythonBlocks(t, "clients.md"), string(source), "copy %s into docs/clients.md", name)
 	}
-}
-
-// TestMinimalPythonSnippet runs the first code block of docs/examples/README.md after a failover.
-func TestMinimalPythonSnippet(t *testing.T) {
-	batontest.Long(t, "launches a cluster")
-	t.Parallel()
-	requireStompPy(t)
-	c := launch(t, nil)
-	failOver(t, c)
-	snippet := pythonBlocks(t, "examples/README.md")[0]
-	var ports []string
-	for i, address := range c.StompAddresses() {
-		ports = append(ports, fmt.Sprint(61613+10*i), address[strings.LastIndex(address, ":")+1:])
-	}
-	out, err := exec.CommandContext(within(t), debianPython, "-c", strings.NewReplacer(ports...).Replace(snippet)).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Equal(t, map[string]int{"hello": 1}, drain(t, c, "tasks"))
 }

@@ -9,6 +9,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log"
@@ -54,20 +56,39 @@ func connect() *stomp.Conn {
 }
 
 func dial(address string) (*stomp.Conn, error) {
-	// A frozen node accepts the connection but does not reply, so the timeout covers the login.
+	// A frozen node accepts the connection but does not reply, so the timeout covers TLS and the login.
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	socket, err := openSocket(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	conn, err := stomp.ConnectWithContext(ctx, socket,
+		stomp.ConnOpt.Login(os.Getenv("BROKER_USER"), os.Getenv("BROKER_PASSWORD")),
 		stomp.ConnOpt.HeartBeat(2*time.Second, 2*time.Second),
 		stomp.ConnOpt.HeartBeatError(time.Second))
 	if err != nil {
 		socket.Close()
 	}
 	return conn, err
+}
+
+// openSocket uses TLS if TLS_CA names a file with CA certificates.
+func openSocket(ctx context.Context, address string) (net.Conn, error) {
+	caFile := os.Getenv("TLS_CA")
+	if caFile == "" {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		log.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		log.Fatal(caFile, " contains no certificate")
+	}
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: roots}}
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 func produce() {

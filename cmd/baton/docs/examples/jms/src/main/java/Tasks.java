@@ -6,8 +6,15 @@ import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
+import java.io.FileInputStream;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
 import java.util.Scanner;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
 import org.apache.activemq.ActiveMQConnectionFactory;
 
 /**
@@ -24,8 +31,12 @@ public class Tasks {
     // The failover transport reconnects.
     static final String URI = "failover:(" + BROKERS + ")?maxReconnectDelay=500";
 
-    public static void main(String[] args) throws JMSException {
-        try (Connection connection = new ActiveMQConnectionFactory(URI).createConnection()) {
+    public static void main(String[] args) throws Exception {
+        if (System.getenv("TLS_CA") != null) {
+            trust(System.getenv("TLS_CA"));
+        }
+        try (Connection connection = new ActiveMQConnectionFactory(URI)
+                .createConnection(System.getenv("BROKER_USER"), System.getenv("BROKER_PASSWORD"))) {
             connection.start();
             Session session = connection.createSession(false, Session.CLIENT_ACKNOWLEDGE);
             switch (String.join(" ", args)) {
@@ -34,6 +45,22 @@ public class Tasks {
                 default -> throw new IllegalArgumentException("usage: Tasks produce|consume");
             }
         }
+    }
+
+    // Makes the JVM trust only the CA certificates of a PEM file. ssl:// addresses use them.
+    static void trust(String caFile) throws GeneralSecurityException, IOException {
+        KeyStore store = KeyStore.getInstance("PKCS12");
+        store.load(null, null);
+        try (var pem = new FileInputStream(caFile)) {
+            for (var ca : CertificateFactory.getInstance("X.509").generateCertificates(pem)) {
+                store.setCertificateEntry("ca" + store.size(), ca);
+            }
+        }
+        var trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(store);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, trust.getTrustManagers(), null);
+        SSLContext.setDefault(context);
     }
 
     static void produce(Session session) throws JMSException {

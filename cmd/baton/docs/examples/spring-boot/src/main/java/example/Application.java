@@ -2,9 +2,13 @@ package example;
 
 import java.nio.charset.StandardCharsets;
 import java.util.Scanner;
+import javax.net.ssl.SSLContext;
 import org.springframework.boot.CommandLineRunner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.boot.ssl.SslBundle;
+import org.springframework.boot.ssl.pem.PemSslStoreBundle;
+import org.springframework.boot.ssl.pem.PemSslStoreDetails;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Profile;
@@ -21,6 +25,11 @@ import org.springframework.stereotype.Component;
 @SpringBootApplication
 public class Application {
     public static void main(String[] args) {
+        String caFile = System.getenv("TLS_CA");
+        if (caFile != null) { // The JVM then trusts only these CA certificates. ssl:// addresses use them.
+            var stores = new PemSslStoreBundle(null, PemSslStoreDetails.forCertificate("file:" + caFile));
+            SSLContext.setDefault(SslBundle.of(stores).createSslContext());
+        }
         SpringApplication.run(Application.class, args);
     }
 
