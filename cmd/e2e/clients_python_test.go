@@ -21,6 +21,7 @@ import (
 
 // TestPythonExampleLeavesFrozenNodes runs the producer against nodes that freeze at three points: before the handshake,
 // during a send that exceeds the socket buffers, and before the producer closes its connection.
+// One further node closes the connection, which the producer must notice without heartbeats.
 func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 	batontest.Long(t, "waits for the timeouts of the example")
 	t.Parallel()
@@ -42,6 +43,7 @@ func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 					nodes := []string{
 						freezingNode(t, config, func(net.Conn) {}),
 						freezingNode(t, config, func(conn net.Conn) { acceptLogin(conn, "2000,2000") }),
+						freezingNode(t, config, closeAfterSend),
 						freezingNode(t, config, confirmOneSend),
 					}
 					line := strings.Repeat("x", 16<<20) + "\n"
@@ -52,6 +54,7 @@ func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 					out, err := cmd.Output()
 					require.NoError(t, err, "%s", &stderr)
 					require.Equal(t, len("confirmed "+line), len(out), "%s", &stderr)
+					require.NotContains(t, stderr.String(), nodes[2]+": Empty", "the producer waited on a closed connection")
 				})
 			})
 		}
@@ -88,6 +91,11 @@ func acceptLogin(conn net.Conn, heartbeats string) *bufio.Reader {
 		_, _ = io.WriteString(conn, "CONNECTED\nversion:1.2\nheart-beat:"+heartbeats+"\n\n\x00") // the client reconnects after an error
 	}
 	return frames
+}
+
+func closeAfterSend(conn net.Conn) {
+	_, _ = acceptLogin(conn, "0,0").ReadString(0) // an error also ends the connection
+	conn.Close()
 }
 
 var receiptHeader = regexp.MustCompile(`\nreceipt:(.*)\n`)

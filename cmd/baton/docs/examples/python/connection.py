@@ -43,6 +43,13 @@ class Connection(stomp.Connection12):
                          reconnect_attempts_max=1, reconnect_sleep_initial=0)
         # With TLS, stomp.py 9 would wait forever for a frozen node to close.
         self.transport.disconnect_socket = self.close
+        self.read, self.transport.receive = self.transport.receive, self.receive
+
+    def receive(self):
+        data = self.read()
+        if data == b"":  # With TLS, stomp.py 9 would ignore the end of the stream.
+            self.close()
+        return data
 
     def close(self):
         self.transport.running = False
