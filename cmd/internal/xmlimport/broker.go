@@ -54,6 +54,9 @@ func (c *converter) convertTimeZone() {
 		return
 	}
 	c.output.config.set("cron-time-zone", c.TimeZone)
+	if scheduler := c.broker.property("schedulerSupport"); scheduler == nil || scheduler.hasBool(false) {
+		return // ActiveMQ has run no schedules
+	}
 	c.warn(c.broker, "Cron schedules use cron-time-zone: %s, the time zone of this machine. "+
 		"If ActiveMQ runs in another zone, set its name, such as Europe/Berlin, in %s.", c.TimeZone, ConfigName)
 }
