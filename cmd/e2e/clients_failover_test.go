@@ -205,15 +205,30 @@ func TestClientExamplesWithoutTLS(t *testing.T) {
 	}
 }
 
-// TestNodeExampleReportsWrongPassword checks that the example exits. By default, stompit keeps trying the followers.
-func TestNodeExampleReportsWrongPassword(t *testing.T) {
+// TestExamplesExitAfterAPermanentError checks that the producers do not retry forever.
+func TestExamplesExitAfterAPermanentError(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	t.Parallel()
-	e, credentials := nodeExample(t), newExampleCredentials(t)
+	credentials := newExampleCredentials(t)
 	c := launchRecording(t, credentials, nil)
-	cmd := exec.CommandContext(within(t), "node", examplePath(t, "nodejs/consumer.js"))
-	cmd.Env = slices.Concat(os.Environ(), e.env, credentials.passwordEnv(), []string{"BROKER_PASSWORD=wrong", "BROKERS=" + uri(c.Cluster)})
+	for _, name := range []string{"Python from PyPI", "Node.js", "Go"} {
+		t.Run(name, func(t *testing.T) {
+			e := clientExamples[name](t)
+			for setting, want := range map[string]string{"BROKER_PASSWORD=wrong": "authentication failed", "TLS_CA=absent.crt": "absent.crt"} {
+				e.requireFailure(t, "hello\n", want, append(credentials.passwordEnv(), setting, "BROKERS="+uri(c.Cluster))...)
+			}
+		})
+	}
+}
+
+// requireFailure runs the producer with more environment variables. It must print want, and exit with status 1.
+func (e example) requireFailure(t *testing.T, input, want string, env ...string) {
+	t.Helper()
+	producer := e.command("produce")
+	cmd := exec.CommandContext(within(t), producer.Path, producer.Args[1:]...)
+	cmd.Env = slices.Concat(os.Environ(), e.env, env)
+	cmd.Stdin = strings.NewReader(input)
 	out, _ := cmd.CombinedOutput()
-	require.Equal(t, 1, cmd.ProcessState.ExitCode(), "%s", out)
-	require.Contains(t, string(out), "authentication failed")
+	require.Equal(t, 1, cmd.ProcessState.ExitCode(), "%.2000s", out)
+	require.Contains(t, string(out), want)
 }

@@ -61,6 +61,18 @@ func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 	}
 }
 
+// A node refuses an oversized frame, and closes the connection while the producer is still sending it.
+func TestPythonExampleReportsARefusalDuringASend(t *testing.T) {
+	batontest.Long(t, "runs Python")
+	t.Parallel()
+	node := freezingNode(t, nil, func(conn net.Conn) {
+		_, _ = acceptLogin(conn, "0,0").ReadString('x') // the client reconnects after an error
+		_, _ = io.WriteString(conn, "ERROR\nmessage:too large\n\n\x00")
+		_ = conn.(*net.TCPConn).CloseWrite()
+	})
+	pyPIExample(t).requireFailure(t, strings.Repeat("x", 32<<20)+"\n", "refused: too large", "BROKERS="+node)
+}
+
 // freezingNode returns the address of a server that calls serve for each connection. Afterwards, it neither reads
 // nor writes, and keeps the connection open until the test ends. config is nil for a server without TLS.
 func freezingNode(t *testing.T, config *tls.Config, serve func(net.Conn)) string {

@@ -50,6 +50,9 @@ func connect() *stomp.Conn {
 				log.Print("connected to ", address)
 				return conn
 			}
+			if strings.Contains(err.Error(), "authentication failed") {
+				log.Fatal(err)
+			}
 			log.Print(err)
 		}
 	}
@@ -94,6 +97,7 @@ func openSocket(ctx context.Context, address string) (net.Conn, error) {
 func produce() {
 	conn := connect()
 	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
 		id := stomp.SendOpt.Header("baton-dedup-id", rand.Text()) // A resend uses the same ID.
 		for {

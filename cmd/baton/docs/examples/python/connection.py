@@ -11,7 +11,7 @@ import time
 
 import stomp
 
-BROKERS = os.getenv("BROKERS", "127.0.0.1:61613,127.0.0.1:61623,127.0.0.1:61633")
+BROKERS = os.getenv("BROKERS") or "127.0.0.1:61613,127.0.0.1:61623,127.0.0.1:61633"
 
 socket.setdefaulttimeout(5)  # stomp.py 8.0 fetches the TLS certificate without a timeout.
 
@@ -72,8 +72,9 @@ def run(work):
         node, inbox = [(host, int(port))], Inbox()
         conn = Connection(node)
         conn.set_listener("inbox", inbox)
-        if os.getenv("TLS_CA"):
-            conn.set_ssl(node, ca_certs=os.getenv("TLS_CA"),
+        if ca := os.getenv("TLS_CA"):
+            open(ca).close()  # stomp.py would retry, and not name a missing file.
+            conn.set_ssl(node, ca_certs=ca,
                          cert_file=os.getenv("TLS_CERT"), key_file=os.getenv("TLS_KEY"))
         try:
             conn.connect(os.getenv("BROKER_USER"), os.getenv("BROKER_PASSWORD"))
@@ -85,6 +86,8 @@ def run(work):
             pass  # This node is not the leader. The library has logged the error.
         except (OSError, queue.Empty, stomp.exception.StompException) as error:
             print(f"{address}: {error!r}", file=sys.stderr)
+            with contextlib.suppress(ConnectionError, queue.Empty):
+                inbox.get(timeout=0)  # A refusal can be the reason why a send has failed.
         except AttributeError:  # stomp.py raises this if the socket closes during a send.
             if conn.transport.socket:
                 raise

@@ -32,8 +32,9 @@ public class Tasks {
     static final String URI = "failover:(" + BROKERS + ")?maxReconnectDelay=500";
 
     public static void main(String[] args) throws Exception {
-        if (System.getenv("TLS_CA") != null) {
-            trust(System.getenv("TLS_CA"));
+        String caFile = System.getenv().getOrDefault("TLS_CA", "");
+        if (!caFile.isEmpty()) {
+            trust(caFile);
         }
         try (Connection connection = new ActiveMQConnectionFactory(URI)
                 .createConnection(System.getenv("BROKER_USER"), System.getenv("BROKER_PASSWORD"))) {

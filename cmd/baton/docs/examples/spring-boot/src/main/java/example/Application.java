@@ -25,8 +25,8 @@ import org.springframework.stereotype.Component;
 @SpringBootApplication
 public class Application {
     public static void main(String[] args) {
-        String caFile = System.getenv("TLS_CA");
-        if (caFile != null) { // The JVM then trusts only these CA certificates. ssl:// addresses use them.
+        String caFile = System.getenv().getOrDefault("TLS_CA", "");
+        if (!caFile.isEmpty()) { // The JVM then trusts only these CA certificates. ssl:// addresses use them.
             var stores = new PemSslStoreBundle(null, PemSslStoreDetails.forCertificate("file:" + caFile));
             SSLContext.setDefault(SslBundle.of(stores).createSslContext());
         }
