@@ -10,7 +10,7 @@ import (
 )
 
 func TestStopListeningFreesThePortWhileACopyIsOpen(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.77:0") // no other test can take a port of this address
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	inherited, err := ln.(*net.TCPListener).File() // the copy that a child holds between fork and exec
 	require.NoError(t, err)
