@@ -116,7 +116,11 @@ func (l *headerList) UnmarshalJSON(list []byte) error {
 	if len(elements) > broker.HeadersMax {
 		return fmt.Errorf("%w (%d, limit %d); put the data into the body", errTooManyHeaders, len(elements), broker.HeadersMax)
 	}
-	return decodeStrictJSON(bytes.NewReader(list), (*[]adminapi.Header)(l))
+	err := decodeStrictJSON(bytes.NewReader(list), (*[]adminapi.Header)(l))
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		e.Field = "headers." + e.Field // Go 1.27 does not add the enclosing field
+	}
+	return err
 }
 
 // message returns the message of the request. It refuses the fields that would have no effect.
