@@ -188,8 +188,10 @@ var intended = map[string]func(d difference) bool{
 			return false
 		}
 		if d.is("messages") {
-			return d.subscription().args["select"] == "JMSXUserID" &&
-				d.hasStep(func(s step) bool { return s.args["String JMSXUserID"] != "" })
+			return d.subscription().args["select"] == "JMSXUserID" && d.hasStep(func(s step) bool {
+				_, isSet := s.args["String JMSXUserID"] // the value can be empty
+				return isSet
+			})
 		}
 		return d.is("JMSXUserID", "property JMSXUserID") && d.baton == absent
 	},
