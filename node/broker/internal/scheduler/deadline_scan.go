@@ -100,8 +100,6 @@ func (s *deadlineScan) rewindTo(deadline int64) {
 // run calls step after each wakeup, until step returns false or the broker closes. step returns the time until
 // the next call. Between the steps, run also executes the functions from s.tasks.
 func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
-	// The timer must not start expired. The race detector of Go 1.26 crashes if two goroutines in a
-	// synctest bubble select on expired timers at the same time.
 	timer := time.NewTimer(dueWaitMax)
 	defer timer.Stop()
 	for s.term.Context().Err() == nil {
