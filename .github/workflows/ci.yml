@@ -18,13 +18,14 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: python:3.15-bookworm
       # The tests mount file systems, create network namespaces and boot a container.
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade test builds an earlier commit
+      - uses: ./.github/actions/toolchains
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.job }}
 
@@ -46,7 +47,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
       - run: go test ./...
       - name: Check that the tests left no files in the home directory
         run: |
@@ -66,7 +67,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
       - run: go vet ./...
       - run: go test ./demo/control ./tui/recording -run 'TestSocketRequiresBothSecrets|TestRotationKeepsNewestFrames'
       - run: go run ./cmd/baton demo --headless --for 25s --fault 'kill-leader@3s,restart@7s,pause-leader@14s,resume@20s'

@@ -13,10 +13,11 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 360
     container:
-      image: golang:1.26-bookworm
+      image: python:3.15-bookworm
       options: --init --privileged # the tests of the manual create namespaces
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/toolchains
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/nightly 5
       - name: Keep the inputs that failed a fuzz test

@@ -29,7 +29,7 @@ jobs:
           fetch-depth: 0 # the binary takes its version from the tag
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
           check-latest: true
       - name: Build the files
         run: |

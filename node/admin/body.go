@@ -49,7 +49,7 @@ func (s *fieldState) UnmarshalJSON(value []byte) error {
 
 // describeJSONError returns the text of a decoding error without the names of Go types.
 func describeJSONError(err error) string {
-	// Go 1.27 wraps this error in an UnmarshalTypeError, so this case must be first.
+	// encoding/json wraps this error in an UnmarshalTypeError, so this case must be first.
 	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return "the field body_base64 is not valid base64"
 	}
@@ -65,8 +65,8 @@ func describeJSONError(err error) string {
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// lastFieldName returns the last name in the path of a [json.UnmarshalTypeError]. The path includes the names of
-// embedded structs in Go 1.26, and the indexes of list elements in Go 1.27.
+// lastFieldName returns the last name in the path of a [json.UnmarshalTypeError]. The path includes the indexes
+// of list elements.
 func lastFieldName(path string) string {
 	for _, element := range slices.Backward(strings.Split(path, ".")) {
 		isIndex := strings.Trim(element, "0123456789") == ""
@@ -118,7 +118,7 @@ func (l *headerList) UnmarshalJSON(list []byte) error {
 	}
 	err := decodeStrictJSON(bytes.NewReader(list), (*[]adminapi.Header)(l))
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		e.Field = "headers." + e.Field // Go 1.27 does not add the enclosing field
+		e.Field = "headers." + e.Field // encoding/json does not add the enclosing field
 	}
 	return err
 }

@@ -179,7 +179,7 @@ func decodeLine(text []byte) (*line, error) {
 	case isWrongType && wrongType.Field == "":
 		return nil, errors.New("the line is not a JSON object")
 	case isWrongType:
-		field, _, _ := strings.Cut(wrongType.Field, ".") // Go 1.27 appends the key of a map, which can hold control characters
+		field, _, _ := strings.Cut(wrongType.Field, ".") // the path can end with a map key, which can hold control characters
 		return nil, fmt.Errorf("%s cannot hold a JSON %s", field, wrongType.Value)
 	case err != nil:
 		return nil, fmt.Errorf("the line is not an exported message: %s", strings.TrimPrefix(err.Error(), "json: "))
