@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"baton/node/adminapi"
@@ -122,10 +123,13 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, rt route, 
 		s.recordDenial(rt, r, out)
 		return
 	}
+	out.record = sync.OnceFunc(func() {
+		if rt.changesState() && !out.dryRun {
+			s.auditRequest(rt.verb, r, out)
+		}
+	})
 	rt.handler(out, r)
-	if rt.changesState() && !out.dryRun {
-		s.auditRequest(rt.verb, r, out)
-	}
+	out.record()
 	if out.afterResponse != nil {
 		_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
 		out.afterResponse()
@@ -304,6 +308,7 @@ type auditWriter struct {
 	messages      *uint64 // number of affected messages; nil if not applicable
 	detail        string  // text that is appended to the target in the audit entry
 	dryRun        bool    // the request changed nothing, and needs no audit entry
+	record        func()  // adds the audit entry once
 	afterResponse func()  // runs after the audit entry and the response; may be nil
 }
 
@@ -328,6 +333,14 @@ func auditDetail(w http.ResponseWriter, text string) {
 func auditFailure(w http.ResponseWriter, why string) {
 	if o, ok := w.(*auditWriter); ok {
 		o.failure = why
+	}
+}
+
+// auditFinish adds the audit entry of a request before its handler returns. A handler calls it before the last
+// line of a stream, so that a client that has read the result finds the entry.
+func auditFinish(w http.ResponseWriter) {
+	if o, ok := w.(*auditWriter); ok {
+		o.record()
 	}
 }
 

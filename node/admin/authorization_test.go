@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -79,11 +81,16 @@ var needs = map[string]auth.Role{
 
 // lockedLog is a log that a test reads while it is written.
 type lockedLog struct {
+	yields atomic.Bool // lets other goroutines run before each write
+
 	mu sync.Mutex
 	b  strings.Builder
 }
 
 func (l *lockedLog) Write(p []byte) (int, error) {
+	for i := 0; l.yields.Load() && i < 10000; i++ {
+		runtime.Gosched()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
@@ -281,6 +288,25 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 		return len(p.audit.List()) == 1
 	}, time.Minute, time.Millisecond, "strangers hide no user")
 	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].Details)
+}
+
+// A client returns at the last line of a stream, without waiting for the end of the response.
+func TestAuditEntryPrecedesTheLastLineOfAStream(t *testing.T) {
+	set := adminapi.QueueSet{Queues: []string{"q"}}
+	for name, request := range map[string]func(*adminapi.Client) error{
+		"purge": func(c *adminapi.Client) error { return errorOf(c.Purge(t.Context(), "q", nil)) },
+		"set":   func(c *adminapi.Client) error { return errorOf(c.PurgeQueues(t.Context(), set, nil)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startWithUsers(t)
+			c := &adminapi.Client{Address: p.address, HTTP: newHTTPClient(t, adminapi.Credentials{Token: "s3cret"})}
+			p.log.yields.Store(true)
+			for i := range 50 {
+				require.NoError(t, request(c))
+				require.Equal(t, i+1, len(p.audit.List()))
+			}
+		})
+	}
 }
 
 // The name of a durable subscription can end with a space.

@@ -38,6 +38,7 @@ func (s *Server) handleExport(w http.ResponseWriter, r *http.Request, queue stri
 		auditFailure(w, err.Error())
 		p.Error = toAPIError(err)
 	}
+	auditFinish(w)
 	// These writes fail only if the client has disconnected.
 	_ = writeExportEntry(out, adminapi.ExportEntry{Result: &p})
 	_ = out.Flush()

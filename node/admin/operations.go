@@ -385,14 +385,15 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 	switch {
 	case err == nil:
 		p.Finished = true
-		write(p)
 	case failedBeforeStart:
 		writeStatusError(w, err)
+		return
 	default:
 		auditFailure(w, err.Error())
 		p.Error = toAPIError(err)
-		write(p)
 	}
+	auditFinish(w)
+	write(p)
 }
 
 // isRefusal reports whether a purge or a move has failed before it could change anything.

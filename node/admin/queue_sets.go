@@ -159,22 +159,30 @@ func writeQueueResults(w http.ResponseWriter, results <-chan adminapi.QueueResul
 	encoder := json.NewEncoder(w)
 	var messages uint64
 	var failed []string
-	for range n {
+	for i := range n {
 		result := <-results
 		messages += result.Done
 		if result.Error != nil {
 			failed = append(failed, destination.FormatQueue(result.Queue))
+		}
+		if i == n-1 {
+			auditQueueResults(w, n, messages, failed)
 		}
 		_ = encoder.Encode(result) // a disconnected client cancels the request's context
 		if len(results) == 0 {
 			_ = http.NewResponseController(w).Flush()
 		}
 	}
+}
+
+// auditQueueResults adds the audit entry for a set of n queues.
+func auditQueueResults(w http.ResponseWriter, n int, messages uint64, failed []string) {
 	auditCount(w, messages)
 	if failed != nil {
 		names := truncateText(strings.Join(failed, ","), auditedNamesMax)
 		auditFailure(w, fmt.Sprintf("failed for %d of %d queues: %s", len(failed), n, names))
 	}
+	auditFinish(w)
 }
 
 // A queueEditor implements [adminapi.QueueEditor] for one queue of a set.
