@@ -329,8 +329,7 @@ var valueOrigins = map[string]func(v *valueTest, send func(queue string)) string
 }
 
 func TestSelectorsMatchReceivedValues(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := batontest.Seed(t)
 	run := func(name string, f func(*valueTest)) {
 		for i := range uint64(4 / batontest.Stride(4)) {
 			memnet.Run(t, name, func(t *testing.T) { f(newValueTest(t, seed+i)) })

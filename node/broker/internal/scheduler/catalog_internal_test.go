@@ -8,14 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/store/record"
 )
 
 // The catalog answers like a list of its messages, and frees all its memory.
 func TestCatalogMatchesAList(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	names := []string{"/queue/q", "/queue/qq", "/topic/q", "/queue/r,/queue/q", ""}
 	var c catalog
 	stored := map[record.Sequence]catalogItem{}
@@ -62,11 +61,12 @@ func TestCatalogMatchesAList(t *testing.T) {
 		require.Empty(t, c.earliest(Including("q"), after, 7))
 	}
 
-	c.add(catalogItem{dueKey: dueKey{1, c.next}})
+	const last = "/queue/last" // an earlier target could keep the key of an outdated page
+	c.add(catalogItem{dueKey: dueKey{1, c.next}, to: last})
 	for seq := range stored {
 		c.remove(seq)
 	}
-	require.Equal(t, entryBytes+pageBytes+targetBytes+linkBytes, c.bytes)
+	require.Equal(t, entryBytes+pageBytes+targetBytes+len(last)+linkBytes, c.bytes)
 }
 
 // A search for one queue reads only the pages of its messages, also after a recurring message has passed through many pages.
