@@ -30,8 +30,7 @@ func (f *Follower) runLink() {
 		if cb := f.cfg.Listener.LinkLost; cb != nil && wasLinked {
 			cb(err)
 		}
-		var terminal *terminalError
-		if errors.As(err, &terminal) {
+		if terminal, ok := errors.AsType[*terminalError](err); ok {
 			f.reportEnd(terminal)
 			return
 		}

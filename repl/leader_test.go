@@ -291,9 +291,7 @@ func TestStopCompletesEachProposalOnce(t *testing.T) {
 		var ok, stopped, other, proposed atomic.Int64
 		started := make(chan struct{}, 1000)
 		for range 4 {
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
+			wg.Go(func() {
 				for more := 2000; more > 0; more-- {
 					if stopped.Load() == 0 {
 						more = max(more, 500) // keep proposing until shortly after leadership has ended
@@ -320,7 +318,7 @@ func TestStopCompletesEachProposalOnce(t *testing.T) {
 					default:
 					}
 				}
-			}()
+			})
 		}
 		for range 500 {
 			<-started

@@ -156,8 +156,7 @@ func (n *skipNode) copyFrom(t *testing.T, from *store.Store, max int) {
 func (l *skipLog) needsCopy(t *testing.T, err error) bool {
 	t.Helper()
 	var halt *store.HaltError
-	var gone *wal.CorruptionError
-	if errors.As(err, &gone) {
+	if gone, ok := errors.AsType[*wal.CorruptionError](err); ok {
 		require.True(t, l.readable[gone.Position], "only what was applied can be freed before the decision")
 		return true
 	}

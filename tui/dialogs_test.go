@@ -16,7 +16,7 @@ import (
 func requireWholeBoxes(t *testing.T, view string) {
 	t.Helper()
 	open := false
-	for _, line := range strings.Split(view, "\n") {
+	for line := range strings.SplitSeq(view, "\n") {
 		inside := strings.HasPrefix(line, "│") || strings.HasPrefix(line, "├") || strings.HasPrefix(line, "╰")
 		require.Equal(t, open, inside, "a box is incomplete at %q:\n%s", line, view)
 		open = strings.HasPrefix(line, "╭") || strings.HasPrefix(line, "│") || strings.HasPrefix(line, "├")

@@ -244,7 +244,7 @@ func TestHelpListsOnlyKeysThatApply(t *testing.T) {
 		return names
 	}
 	attached := listed("attached")
-	for _, key := range strings.Fields("7 x U A ! esc / n N s S ] } L ( ) - + ← →") {
+	for key := range strings.FieldsSeq("7 x U A ! esc / n N s S ] } L ( ) - + ← →") {
 		assert.NotContains(t, attached, key)
 	}
 	assert.Subset(t, listed("failed-over"), strings.Fields("7 x A ! q ctrl+l"))

@@ -135,7 +135,7 @@ func TestRemedyPaneFitsTheRemediesOfLimits(t *testing.T) {
 
 func TestProblemListScrolls(t *testing.T) {
 	var symptoms []adminapi.Symptom
-	for _, name := range strings.Fields("a b c d e f g h last") {
+	for name := range strings.FieldsSeq("a b c d e f g h last") {
 		symptoms = append(symptoms, adminapi.Symptom{Kind: string(health.QueuePaused), Name: name})
 	}
 	m := startModel(Config{Theme: plain()}, withSymptoms(symptoms...), 80, 24)

@@ -142,8 +142,7 @@ func TestRunRestoresTerminal(t *testing.T) {
 			c.end(t, tm, cancel)
 			err = <-ended
 			require.Equal(t, c.code, ExitCode(err), "%v", err)
-			var sig *SignalError
-			if errors.As(c.want, &sig) {
+			if _, ok := errors.AsType[*SignalError](c.want); ok {
 				require.Equal(t, c.want, err)
 			} else if c.want != nil {
 				require.ErrorIs(t, err, c.want)

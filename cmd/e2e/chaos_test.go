@@ -148,7 +148,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			until(t, "healthy", "-o json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
 			target := ""
-			for _, step := range strings.Split(c.before, ", ") {
+			for step := range strings.SplitSeq(c.before, ", ") {
 				if verb, role, ok := strings.Cut(step, " "); ok {
 					if target == "" {
 						target = role

@@ -92,7 +92,7 @@ func proportionalSetSize(t *testing.T, pid int) int64 {
 	for _, list := range lists {
 		children, err := os.ReadFile(list)
 		require.NoError(t, err)
-		for _, c := range strings.Fields(string(children)) {
+		for c := range strings.FieldsSeq(string(children)) {
 			child, err := strconv.Atoi(c)
 			require.NoError(t, err)
 			sum += proportionalSetSize(t, child)

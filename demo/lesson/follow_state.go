@@ -30,7 +30,7 @@ func FormatLinks(links []Link) string {
 // ParseLinks decodes the result of [FormatLinks].
 func ParseLinks(target string) []Link {
 	var links []Link
-	for _, field := range strings.Fields(target) {
+	for field := range strings.FieldsSeq(target) {
 		from, to, _ := strings.Cut(field, ">")
 		links = append(links, Link{from, to})
 	}

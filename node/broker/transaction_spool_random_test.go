@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -163,9 +164,9 @@ func (p workerPool) work(
 	if p.XA {
 		return errors.Join(append(errs, commitBranches(w, len(jobs)))...)
 	}
-	for i := len(jobs) - 1; i >= 0; i-- {
+	for i, job := range slices.Backward(jobs) {
 		tx := strconv.Itoa(i)
-		errs = append(errs, w.sess.Ack(inputs[i], broker.Ref{Tag: jobs[i].Tag}, tx, ""))
+		errs = append(errs, w.sess.Ack(inputs[i], broker.Ref{Tag: job.Tag}, tx, ""))
 		w.sess.JMS.SetSource(0, true)
 		errs = append(errs, w.sess.Commit(tx, ""), w.awaitRoom())
 	}

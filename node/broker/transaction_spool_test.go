@@ -101,7 +101,7 @@ func TestSpooledTransactionKeepsItsMessages(t *testing.T) {
 				subscriber := attach(t, f.b)
 				subscriber.subscribeTo(t, "/topic/events", 20)
 				to := append(append(queueNamed("out"), queueNamed("copy")...), eventsTopic...)
-				for _, letter := range strings.Split("abCdefghijK", "") {
+				for letter := range strings.SplitSeq("abCdefghijK", "") {
 					f.faults.Set()
 					if letter == strings.ToUpper(letter) {
 						f.faults.Set(failedWrites)

@@ -35,12 +35,9 @@ func ScopeDedupID(id, user, destination string) string {
 
 // SplitDedupID reverses [ScopeDedupID]. A long destination is returned as its digest.
 func SplitDedupID(stored string) (id, user, destination string) {
-	i := strings.LastIndex(stored, idSeparator)
-	if i < 0 {
-		return stored, "", ""
-	}
-	user, destination, _ = strings.Cut(stored[i+1:], userSeparator)
-	return stored[:i], user, destination
+	id, scope, _ := strings.CutLast(stored, idSeparator)
+	user, destination, _ = strings.Cut(scope, userSeparator)
+	return id, user, destination
 }
 
 // CheckedDedupID returns the value of [Message.DedupID] for a message whose send has already passed

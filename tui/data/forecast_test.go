@@ -204,10 +204,10 @@ func parseRecovery(text string) (out [][]string) {
 			{verb + " " + names[1], verb + " " + names[2]},
 		}
 	}
-	for _, way := range strings.Split(strings.ReplaceAll(text, ", or ", " or "), " or ") {
+	for way := range strings.SplitSeq(strings.ReplaceAll(text, ", or ", " or "), " or ") {
 		verb := ""
 		var set []string
-		for _, what := range strings.Split(way, " and ") {
+		for what := range strings.SplitSeq(way, " and ") {
 			if v, _, ok := strings.Cut(what, " "); ok {
 				verb = v
 			} else if what != "" {

@@ -134,7 +134,7 @@ func TestMarkdownEscapesUntrustedText(t *testing.T) {
 	s.Derive()
 	md := report.New(s, s.Events, s.At).Markdown()
 	require.NotContains(t, md, "<b>")
-	for _, line := range strings.Split(md, "\n") {
+	for line := range strings.SplitSeq(md, "\n") {
 		require.False(t, strings.HasPrefix(line, "| a |"), line)
 	}
 }

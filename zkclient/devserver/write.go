@@ -2,6 +2,7 @@ package devserver
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/zkclient/devserver/tree"
@@ -43,8 +44,8 @@ func (p *processor) beginTx() *transaction {
 }
 
 func (tx *transaction) rollback() {
-	for i := len(tx.undo) - 1; i >= 0; i-- {
-		tx.undo[i]()
+	for _, undo := range slices.Backward(tx.undo) {
+		undo()
 	}
 }
 

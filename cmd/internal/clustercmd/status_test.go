@@ -156,7 +156,7 @@ func TestStatusFitsInTheTerminal(t *testing.T) {
 	s := clusterStatus{Health: "degraded", Reason: longText, Advice: longText, Nodes: []nodeStatus{{Node: "n1", Status: node}}}
 	var out strings.Builder
 	require.NoError(t, s.printWithin(&out, 80))
-	for _, line := range strings.Split(out.String(), "\n") {
+	for line := range strings.SplitSeq(out.String(), "\n") {
 		require.LessOrEqual(t, len(line), 80, line)
 	}
 	require.Contains(t, out.String(), "catching up")

@@ -341,7 +341,7 @@ func parseDiscardedNames(b *node) []string {
 
 	dropAll.convert("Only the destinations in dropOnly discard dead letters.")
 	var names []string
-	for _, expression := range strings.Fields(dropOnly.textOr("")) {
+	for expression := range strings.FieldsSeq(dropOnly.textOr("")) {
 		match := namePattern.FindStringSubmatch(expression)
 		if match == nil {
 			dropOnly.unsupported(

@@ -19,7 +19,7 @@ func Count[N int | uint64](n N, noun string) string {
 func Wrap(text string, w int) []string {
 	var lines []string
 	used := 0 // width of the last line
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		width := ansi.StringWidth(word)
 		fitsLastLine := len(lines) > 0 && used+1+width <= w
 		if fitsLastLine {

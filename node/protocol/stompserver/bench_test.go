@@ -130,8 +130,7 @@ func benchConsume(b *testing.B, mode string) {
 		if mode == "auto" {
 			continue
 		}
-		at := bytes.Index(f, []byte("ack:"))
-		id := f[at+4:]
+		_, id, _ := bytes.Cut(f, []byte("ack:"))
 		id = id[:bytes.IndexByte(id, '\n')]
 		acks = fmt.Appendf(acks, "ACK\nid:%s\n\n\x00", id)
 		if c.r.Buffered() == 0 || i == b.N-1 || len(acks) > 8<<10 {

@@ -227,7 +227,7 @@ func TestEachAckSettlesOneCopy(t *testing.T) {
 						f := c.want("MESSAGE")
 						ids[string(f.Body)] = f.Get("message-id")
 					}
-					for _, body := range strings.Split(order, "") {
+					for body := range strings.SplitSeq(order, "") {
 						c.frame("ACK", append(ack, "message-id:"+ids[body])...)
 						c.wantReceipt("a")
 					}

@@ -243,11 +243,9 @@ func (x *randomRun) connect(t *testing.T, address string) *drainingClient {
 	s := &drainingClient{nc: c.Socket, ack: new(atomic.Value)}
 	s.ack.Store("1-1")
 	var connected sync.WaitGroup
-	connected.Add(1)
-	go func() {
-		defer connected.Done()
+	connected.Go(func() {
 		c.Decoder.Next()
-	}()
+	})
 	s.write(fmt.Sprintf("CONNECT\naccept-version:1.2\nhost:x\nclient-id:%s\n\n\x00",
 		pickOne(x.rng, "c", "d", strings.Repeat("c", destination.IdentityMax))))
 	connected.Wait()

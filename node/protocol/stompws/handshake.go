@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -31,9 +32,7 @@ func (r *Refusal) Error() string { return r.Reason }
 // Response returns the complete HTTP response, which has the reason as its body.
 func (r *Refusal) Response() []byte {
 	header := http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "X-Content-Type-Options": {"nosniff"}}
-	for name, values := range r.header {
-		header[name] = values
-	}
+	maps.Copy(header, r.header)
 	header.Set("Connection", "close")
 	header.Set("Content-Length", fmt.Sprint(len(r.Reason)+len("\n")))
 	return append(encodeResponseHead(r.Status, header), r.Reason+"\n"...)

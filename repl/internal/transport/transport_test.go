@@ -49,11 +49,9 @@ type outcome struct {
 // runHandshake runs both sides of the handshake concurrently.
 func runHandshake(client, server net.Conn, f, l transport.Options) (follower, leader outcome) {
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		leader.conn, leader.peer, leader.err = transport.Accept(server, l)
-	}()
+	})
 	follower.conn, follower.peer, follower.err = transport.Connect(client, f, "n1")
 	wg.Wait()
 	return follower, leader

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/repl/election"
@@ -269,9 +270,9 @@ func (p *process) truncateTo(to record.Position) {
 // loggedMembership returns the membership in the newest epoch-start record.
 func (p *process) loggedMembership() election.Membership {
 	log := p.node.disk.log
-	for i := len(log) - 1; i >= 0; i-- {
-		if log[i].isEpochStart() {
-			return log[i].start
+	for _, l := range slices.Backward(log) {
+		if l.isEpochStart() {
+			return l.start
 		}
 	}
 	return election.Membership{}

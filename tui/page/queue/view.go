@@ -450,12 +450,12 @@ func (v view) bodyLines(m adminapi.Message, w int) []string {
 	raw, format := formatBody(m, v.format)
 	var out []string
 	if format == formatHex {
-		for _, l := range strings.Split(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
+		for l := range strings.SplitSeq(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
 			out = append(out, component.Clean(l))
 		}
 		return out
 	}
-	for _, l := range strings.Split(string(raw), "\n") {
+	for l := range strings.SplitSeq(string(raw), "\n") {
 		l = escape.Text(strings.ReplaceAll(strings.TrimSuffix(l, "\r"), "\t", " "))
 		out = append(out, component.Break(l, w)...)
 	}

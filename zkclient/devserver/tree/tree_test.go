@@ -3,6 +3,7 @@ package tree_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,8 +75,8 @@ func TestUndoAndReplay(t *testing.T) {
 			made = append(made, c)
 		}
 		if r.IntN(2) == 0 {
-			for i := len(undo) - 1; i >= 0; i-- {
-				undo[i]()
+			for _, u := range slices.Backward(undo) {
+				u()
 			}
 			require.Equal(t, before, picture(subject))
 			continue

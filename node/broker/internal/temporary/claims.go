@@ -46,12 +46,12 @@ type claim struct {
 // connectionOf returns the connection ID in a name of the form "CONNECTION:NUMBER". ok is false for
 // other names, including all names that the broker generates.
 func connectionOf(name string) (id string, ok bool) {
-	i := strings.LastIndexByte(name, ':')
-	if i <= 0 {
+	id, number, found := strings.CutLast(name, ":")
+	if !found || id == "" {
 		return "", false
 	}
-	_, err := strconv.ParseUint(name[i+1:], 10, 64)
-	return name[:i], err == nil
+	_, err := strconv.ParseUint(number, 10, 64)
+	return id, err == nil
 }
 
 // loadClaims returns a table with the claims that the index has stored.
