@@ -99,7 +99,7 @@ func startSpringRelay(t *testing.T) *springRelay {
 		return text
 	}
 	cmd := java("example.Application", "--spring.config.location="+filepath.Join(example, "resources", "application.properties"),
-		"--server.port=0", "--server.tomcat.basedir="+t.TempDir(), "--logging.level.org.springframework.boot.web=info")
+		"--server.port=0", "--server.tomcat.basedir="+t.TempDir(), "--logging.level.org.springframework.boot.tomcat=info")
 	cmd.Env = append(os.Environ(), "BROKERS="+r.impostor.address+","+strings.Join(r.cluster.StompAddresses(), ","),
 		"BROKER_USER="+relayUser, "BROKER_PASSWORD="+relayPassword, "TLS_CA="+filepath.Join(dir, "ca.crt"))
 	cmd.Stdout = log

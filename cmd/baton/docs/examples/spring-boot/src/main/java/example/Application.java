@@ -24,7 +24,7 @@ import org.springframework.stereotype.Component;
  */
 @SpringBootApplication
 public class Application {
-    public static void main(String[] args) {
+    static void main(String[] args) {
         String caFile = System.getenv().getOrDefault("TLS_CA", "");
         if (!caFile.isEmpty()) { // The JVM then trusts only these CA certificates. ssl:// addresses use them.
             var stores = new PemSslStoreBundle(null, PemSslStoreDetails.forCertificate("file:" + caFile));
@@ -36,13 +36,13 @@ public class Application {
     @Bean
     @Profile("produce")
     CommandLineRunner producer(JmsTemplate jms, ApplicationContext context) {
-        return args -> {
+        return _ -> {
             for (Scanner lines = new Scanner(System.in); lines.hasNextLine(); ) {
                 String body = lines.nextLine();
                 // This call blocks until the message is confirmed. After a reconnect, the library
                 // resends it with the same JMSMessageID, which Baton uses as the deduplication ID.
                 jms.convertAndSend("tasks", body);
-                System.out.println("confirmed " + body);
+                IO.println("confirmed " + body);
             }
             System.exit(SpringApplication.exit(context));
         };
@@ -57,7 +57,7 @@ public class Application {
             Object body = message.getPayload() instanceof byte[] bytes
                     ? new String(bytes, StandardCharsets.UTF_8) : message.getPayload();
             boolean redelivered = message.getHeaders().get(JmsHeaders.REDELIVERED, Boolean.class);
-            System.out.println("received " + body + (redelivered ? " (redelivered)" : ""));
+            IO.println("received " + body + (redelivered ? " (redelivered)" : ""));
         }
     }
 }

@@ -10,7 +10,7 @@ import org.springframework.stereotype.Controller;
 /** A chat server. Browsers send to /app/chat, and subscribe to /topic/chat and /user/queue/session.reply. */
 @SpringBootApplication
 public class Application {
-    public static void main(String[] args) {
+    static void main(String[] args) {
         SpringApplication.run(Application.class, args);
     }
 

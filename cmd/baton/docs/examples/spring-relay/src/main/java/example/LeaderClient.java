@@ -59,9 +59,9 @@ class LeaderClient extends ReactorNettyTcpClient<byte[]> {
         try {
             connectAsync(system).get();
             systemChannel.closeFuture().await();
-        } catch (ExecutionException e) {
+        } catch (ExecutionException _) {
             // This node is not the leader. Spring has logged the error.
-        } catch (InterruptedException e) {
+        } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }
         channels.close(); // Spring would leave the browser sessions connected to a frozen node.
@@ -70,7 +70,7 @@ class LeaderClient extends ReactorNettyTcpClient<byte[]> {
     @Override
     protected TcpClient extendTcpClient(TcpClient client, TcpConnectionHandler<byte[]> handler) {
         boolean isSystem = handler instanceof StompTcpConnectionHandler<?> stomp && stomp.getSessionId().equals(SYSTEM_SESSION_ID);
-        return client.remoteAddress(() -> nodes.get(current)).doOnChannelInit((observer, channel, address) -> {
+        return client.remoteAddress(() -> nodes.get(current)).doOnChannelInit((_, channel, address) -> {
             channels.add(channel);
             if (isSystem) {
                 systemChannel = channel;
