@@ -82,16 +82,25 @@ func examplePath(t *testing.T, name string) string {
 	return path
 }
 
-func pythonExample(t *testing.T) example {
-	requireStompPy(t)
+func pythonExampleWith(t *testing.T, python string) example {
 	dir := examplePath(t, "python")
 	return example{command: func(role string) *exec.Cmd {
-		return exec.Command(debianPython, "-B", filepath.Join(dir, role+"r.py"))
+		return exec.Command(python, "-B", filepath.Join(dir, role+"r.py"))
 	}}
 }
 
+// pythonExample uses Debian's Python and Debian's stomp.py.
+func pythonExample(t *testing.T) example {
+	requireStompPy(t)
+	return pythonExampleWith(t, debianPython)
+}
+
+// pyPIExample uses the Python of the PATH, for which .ci/setup installs the PyPI release of stomp.py.
 func pyPIExample(t *testing.T) example {
-	e := pythonExample(t)
+	if _, err := exec.LookPath("python3"); err != nil {
+		missing(t, "python3 is not installed: %v", err)
+	}
+	e := pythonExampleWith(t, "python3")
 	e.env = []string{"PYTHONPATH=" + requireLibrary(t, stompPyAt, "stomp")}
 	return e
 }
