@@ -19,15 +19,16 @@
     <profile>
       <id>jakarta</id>
       <dependencies>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>6.3.3</version></dependency>
-        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>6.4.1</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version></dependency>
       </dependencies>
     </profile>
     <profile>
       <id>jakarta-6.1</id>
       <dependencies>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>6.1.8</version></dependency>
-        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.20</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version></dependency>
       </dependencies>
     </profile>
     <profile> <!-- ActiveMQ's own tests, and what they call -->
