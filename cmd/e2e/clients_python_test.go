@@ -48,7 +48,8 @@ func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 					}
 					line := strings.Repeat("x", 16<<20) + "\n"
 					var stderr strings.Builder
-					cmd := exec.CommandContext(within(t), debianPython, e.command("produce").Args[1:]...)
+					producer := e.command("produce")
+					cmd := exec.CommandContext(within(t), producer.Path, producer.Args[1:]...)
 					cmd.Env = slices.Concat(os.Environ(), e.env, []string{"BROKERS=" + strings.Join(nodes, ",")})
 					cmd.Stdin, cmd.Stderr = strings.NewReader(line), &stderr
 					out, err := cmd.Output()
