@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"charm.land/cvt"
 	"github.com/charmbracelet/x/ansi"
-	"github.com/charmbracelet/x/vt"
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 )
@@ -29,7 +29,7 @@ type terminal struct {
 	done     chan struct{} // closed after the program's last output
 
 	mu       sync.Mutex
-	emulator *vt.Emulator
+	emulator *cvt.Emulator
 	out      bytes.Buffer
 	frame    string // text of the last complete screen
 }
@@ -40,7 +40,7 @@ func newTerminal(display io.Reader, keyboard io.Writer) *terminal {
 		keyboard: keyboard,
 		changed:  make(chan struct{}, 1),
 		done:     make(chan struct{}),
-		emulator: vt.NewEmulator(terminalColumns, terminalRows),
+		emulator: cvt.NewEmulator(terminalColumns, terminalRows),
 	}
 	go io.Copy(io.Discard, term.emulator) // the emulator blocks until its replies to queries are read
 	go func() {
