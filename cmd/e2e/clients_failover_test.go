@@ -214,7 +214,10 @@ func TestExamplesExitAfterAPermanentError(t *testing.T) {
 	for _, name := range []string{"Python from PyPI", "Node.js", "Go"} {
 		t.Run(name, func(t *testing.T) {
 			e := clientExamples[name](t)
-			for setting, want := range map[string]string{"BROKER_PASSWORD=wrong": "authentication failed", "TLS_CA=absent.crt": "absent.crt"} {
+			for setting, want := range map[string]string{
+				"BROKER_PASSWORD=wrong": "authentication failed",
+				"TLS_CA=absent.crt":     "absent.crt",
+			} {
 				e.requireFailure(t, "hello\n", want, append(credentials.passwordEnv(), setting, "BROKERS="+uri(c.Cluster))...)
 			}
 		})
