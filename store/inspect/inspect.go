@@ -112,10 +112,11 @@ func (w *Walker) Walk() error {
 	w.checkMeta()
 	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // the mark file is optional
 	w.marked = wal.ParseMarkFile(mark)
+	start, _ := readStart(w.Dir) // checkStart reports an invalid START
 	if err := w.scanSegments(); err != nil {
 		return err
 	}
-	w.checkStart()
+	w.checkStart(start.Trim.Applied)
 	w.checkMark()
 	w.checkLoss()
 	return nil
@@ -144,7 +145,6 @@ func (w *Walker) scanSegments() error {
 			if trimmed {
 				bases = current
 				i = -1 // start again at the first segment
-				w.Segments = 0
 				continue
 			}
 		}
@@ -326,8 +326,10 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 
 	// A segment that was trimmed during the scan may have been recycled, so discard its findings.
 	_, statErr := os.Stat(path)
-	trimmed := !last && errors.Is(statErr, fs.ErrNotExist)
-	if trimmed {
+	if errors.Is(statErr, fs.ErrNotExist) {
+		if last {
+			return false, statErr // scanSegments lists the new segments
+		}
 		w.End = bases[i+1]
 		return false, nil
 	}

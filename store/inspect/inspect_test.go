@@ -471,3 +471,49 @@ func TestWalkToleratesConcurrentTrim(t *testing.T) {
 	require.Equal(t, []record.Position{s.Log().Bases()[0], end}, []record.Position{w.Start, w.End})
 	require.Greater(t, w.Start, third)
 }
+
+// A running node can extend and trim its log at any batch of a walk, also at the last one.
+func TestWalkToleratesConcurrentAppendAndTrim(t *testing.T) {
+	const before = 20
+	for _, appended := range []int{1, 30} { // 30 batches fill the last segment, so that the trim deletes it
+		for _, at := range []int{1, before} {
+			t.Run(fmt.Sprint(appended, " batches at batch ", at), func(t *testing.T) {
+				dir := t.TempDir()
+				s, err := store.Open(store.Config{Dir: dir, SegmentSize: 4 << 10})
+				require.NoError(t, err)
+				defer s.Close()
+				require.NoError(t, s.SetIdentity("c1", "n1"))
+				var seq record.Sequence
+				extend := func(batches int) {
+					for range batches {
+						seq++
+						b := record.NewBatch(0)
+						b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Body: make([]byte, 300)}}.AppendTo)
+						b.Add(record.TypeAck, record.Ack{Queue: "q", Sequences: []record.Sequence{seq}}.AppendTo)
+						_, err := s.Log().Append(1, 0, b)
+						require.NoError(t, err)
+					}
+					require.NoError(t, s.Log().WaitFlushed(t.Context(), end(s)))
+					require.NoError(t, s.Apply(end(s), nil))
+				}
+				extend(before)
+				endBefore := end(s)
+
+				walked := 0
+				w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { t.Error(f) }}
+				w.Batch = func(record.Header, []byte) error {
+					if walked++; walked == at {
+						extend(appended)
+						did, err := s.Trim(t.Context(), end(s))
+						require.NoError(t, err)
+						require.NotZero(t, did.Segments)
+					}
+					return nil
+				}
+				require.NoError(t, w.Walk())
+				require.GreaterOrEqual(t, w.End, endBefore)
+				require.NotZero(t, w.Segments)
+			})
+		}
+	}
+}

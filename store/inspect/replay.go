@@ -43,10 +43,12 @@ func startFinding(dir string, err error, remedy string) *Finding {
 }
 
 // checkStart compares the log with the START file. It must run after the walk, because a running
-// node may trim the log during the walk.
-func (w *Walker) checkStart() {
+// node may trim the log during the walk. appliedBefore is the applied position in START before the walk.
+// A later one can be beyond the end that the walk has found.
+func (w *Walker) checkStart(appliedBefore record.Position) {
 	start, finding := readStart(w.Dir)
 	trim := start.Trim
+	applied := min(appliedBefore, trim.Applied)
 	switch {
 	case finding != nil:
 		w.reportFinding(*finding)
@@ -58,11 +60,11 @@ func (w *Walker) checkStart() {
 			Found:    fmt.Sprintf("a log that starts at position %d", w.Start),
 			Remedy:   remedyRepair,
 		})
-	case w.Segments > 0 && w.End < trim.Applied:
+	case w.Segments > 0 && w.End < applied:
 		w.reportFinding(Finding{
 			File:     wal.StartPath(w.Dir),
 			Position: w.End,
-			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", trim.Applied),
+			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", applied),
 			Found:    "the end of the log",
 			Remedy:   remedyRepair,
 		})
