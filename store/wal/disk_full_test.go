@@ -280,3 +280,35 @@ func TestHoldSpaceWaitsForAllocation(t *testing.T) {
 		require.NoError(t, l.Close())
 	})
 }
+
+// A copy-on-write file system needs space even for an overwrite, so any write to a segment can fail.
+func TestLogContinuesAfterAnyWriteFindsTheDiskFull(t *testing.T) {
+	for failing := int64(1); ; failing++ {
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.MkdirAll(mem, "/data"))
+		var opened atomic.Bool
+		var writes atomic.Int64
+		hook := vfs.NewHook(mem, func(op vfs.Op) error {
+			if opened.Load() && op.Kind == vfs.OpWrite && writes.Add(1) == failing {
+				return vfs.ErrFull
+			}
+			return nil
+		})
+		l, _, err := wal.Open(wal.Config{Dir: "/data", FS: hook, SegmentSize: 8 << 10})
+		require.NoError(t, err)
+		opened.Store(true)
+		for range 14 { // fills more than one segment
+			end, err := l.Append(1, 0, newBatch("m", 700))
+			if errors.Is(err, wal.ErrFull) {
+				continue
+			}
+			require.NoError(t, err, "write %d", failing)
+			require.NoError(t, l.WaitFlushed(t.Context(), end), "write %d", failing)
+		}
+		opened.Store(false)
+		require.NoError(t, l.Close(), "write %d", failing)
+		if writes.Load() < failing {
+			return
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/store/record"
+	"baton/store/vfs"
 	"baton/store/wal/internal/logstate"
 )
 
@@ -100,10 +101,12 @@ func (l *Log) syncSegment(s *segment, flushed record.Position) error {
 	flushedBytes := int64(flushed - s.base)
 	markInterval := l.cfg.SegmentSize / markFraction
 	if flushedBytes >= s.marked+markInterval {
-		if err := s.writeMark(flushMark{Position: flushed}); err != nil {
+		switch err := s.writeMark(flushMark{Position: flushed}); {
+		case err == nil:
+			s.marked = flushedBytes
+		case !vfs.IsFull(err): // on a full disk, the older mark stays valid until a later sync updates it
 			return err
 		}
-		s.marked = flushedBytes
 	}
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.path, err)
