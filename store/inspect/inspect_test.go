@@ -502,7 +502,8 @@ func TestWalkToleratesConcurrentAppendAndTrim(t *testing.T) {
 				walked := 0
 				w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { t.Error(f) }}
 				w.Batch = func(record.Header, []byte) error {
-					if walked++; walked == at {
+					walked++
+					if walked == at {
 						extend(appended)
 						did, err := s.Trim(t.Context(), end(s))
 						require.NoError(t, err)
