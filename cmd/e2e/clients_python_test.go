@@ -28,12 +28,14 @@ func TestPythonExampleLeavesFrozenNodes(t *testing.T) {
 	credentials := newExampleCredentials(t)
 	certificate, err := tls.LoadX509KeyPair(credentials.path("n1/tls.crt"), credentials.path("n1/tls.key"))
 	require.NoError(t, err)
+	// Real nodes send no session tickets either. stomp.py 8 can lose a frame that it sends while it reads a ticket.
+	nodeTLS := &tls.Config{Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true}
 
 	// The variants mostly wait, so they share one of the slots for parallel tests.
 	var variants sync.WaitGroup
 	defer variants.Wait()
 	for name, prepare := range map[string]func(*testing.T) example{"Debian": pythonExample, "PyPI": pyPIExample} {
-		for transport, config := range map[string]*tls.Config{"TCP": nil, "TLS": {Certificates: []tls.Certificate{certificate}}} {
+		for transport, config := range map[string]*tls.Config{"TCP": nil, "TLS": nodeTLS} {
 			variants.Go(func() {
 				t.Run(name+" "+transport, func(t *testing.T) {
 					e := prepare(t)

@@ -409,6 +409,16 @@ func TestReloadAppliesToNewConnections(t *testing.T) {
 	require.NoError(t, clientErr)
 }
 
+func TestServerSendsNoSessionTicket(t *testing.T) {
+	k := open(t, issueCertDir(t, newAuthority(t, "prod"), certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	client := &tls.Config{ServerName: "n1", InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+	_, clientErr, serverErr := exchangeMessages(t, &certs.Port{TLS: k.ServerConfig(certs.OptionalCert)}, client)
+	require.NoError(t, clientErr)
+	require.NoError(t, serverErr)
+	_, hasTicket := client.ClientSessionCache.Get("n1")
+	require.False(t, hasTicket)
+}
+
 // TestConcurrentHandshakes checks that all handshakes finish, even if some clients abort theirs.
 func TestConcurrentHandshakes(t *testing.T) {
 	a := newAuthority(t, "prod")

@@ -95,6 +95,7 @@ const (
 
 // baseConfig returns the TLS settings shared by clients and servers. Session tickets are disabled,
 // because clients reconnect to a different node after a failover.
+// stomp.py 8 can also lose a frame that it sends while it reads a ticket.
 func (k *Keys) baseConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:                  tls.VersionTLS12,
