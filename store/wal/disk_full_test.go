@@ -305,7 +305,6 @@ func TestLogContinuesAfterAnyWriteFindsTheDiskFull(t *testing.T) {
 			require.NoError(t, err, "write %d", failing)
 			require.NoError(t, l.WaitFlushed(t.Context(), end), "write %d", failing)
 		}
-		opened.Store(false)
 		require.NoError(t, l.Close(), "write %d", failing)
 		if writes.Load() < failing {
 			return

@@ -11,6 +11,7 @@ import (
 
 	"baton/store/positiontime"
 	"baton/store/record"
+	"baton/store/vfs"
 	"baton/store/wal/internal/logstate"
 )
 
@@ -295,7 +296,11 @@ func (l *Log) Close() error {
 	l.mu.Unlock()
 	if err == nil && flushed > active.base {
 		// No I/O is in progress, so the flush mark can record the exact end.
-		err = errors.Join(active.writeMark(flushMark{Position: flushed}), active.file.Sync())
+		if err = active.writeMark(flushMark{Position: flushed}); err == nil {
+			err = active.file.Sync()
+		} else if vfs.IsFull(err) { // the older mark stays valid, as it does after a crash
+			err = nil
+		}
 	}
 
 	// Release the files.
