@@ -104,6 +104,13 @@ func TestRevocationSurvivesClockSkewAndRestore(t *testing.T) {
 	s.run(t, c.command(t, "backup", "create", "-"), "backup", "restore", "-", "--data-dir", s.path("restored", "n1"))
 	check(s.startSingleNode(t, "restored"))
 
+	// Both formats warn if the command finds no certificate to revoke by serial number.
+	revokeAgain := []string{"cert", "revoke", "billing", "--yes"}
+	require.NotContains(t, c.command(t, append(revokeAgain, "-o", "json")...), `"warning"`)
+	require.NoError(t, os.Remove(current))
+	require.Contains(t, c.command(t, revokeAgain...), "Found no certificate of billing")
+	require.Contains(t, c.command(t, append(revokeAgain, "-o", "json")...), `"warning": "Found no certificate of billing`)
+
 	// The request for the serial number is refused, but the certificate is already revoked.
 	c.command(t, "cert", "revoke", "frozen", "operator", "--yes")
 	require.Contains(t, c.runElsewhere(t, "queue", "list").stderr, "was revoked")

@@ -35,6 +35,7 @@ and does not change the user's password.
 The certificate of NAME in the cluster directory is also revoked by its serial
 number, in case the clock of its issuer was ahead. Without DIR, the command looks
 where baton cluster init created the context, in the current directory, and near --ca.
+If it finds none, it prints a warning, which JSON output has under the key "warning".
 
 Nodes close the connections that use a revoked certificate. The command needs no
 leader. It succeeds after all running members have confirmed the revocation. A
@@ -89,15 +90,21 @@ func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi
 		return err
 	}
 	revoked, err := send(cmd.Context(), req)
-	note := ""
+	var note, warning string
 	if req.Serial == "" && len(revoked.Enforced) > 0 { // also if some nodes have not confirmed the revocation
 		name := clusterName(cluster)
 		dirs := []string{dir}
 		if dir == "" {
 			dirs = clusterDirs(&operator.Target, name)
 		}
+		files := findCertificates(dirs, name, revoked.Entry)
 		var serialErr error
-		note, serialErr = revokeSerials(cmd.Context(), send, revoked.Entry, findCertificates(dirs, name, revoked.Entry))
+		note, serialErr = revokeSerials(cmd.Context(), send, revoked.Entry, files)
+		if len(files) == 0 {
+			warning = "Found no certificate of " + revoked.Name + " in a cluster directory. " +
+				"If the issuer's clock was ahead, a recent certificate is still valid: revoke it with --file or --serial."
+			note = "\n" + warning
+		}
 		err = errors.Join(err, serialErr)
 	}
 	if err != nil {
@@ -108,7 +115,11 @@ func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi
 		offline := strings.Join(revoked.Offline, ", ")
 		note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
 	}
-	return cli.Printf(cmd, revoked, "Revoked %s on %s.%s\n", revoked.Entry, strings.Join(revoked.Enforced, ", "), note)
+	result := struct {
+		adminapi.Revoked
+		Warning string `json:"warning,omitempty"`
+	}{revoked, warning}
+	return cli.Printf(cmd, result, "Revoked %s on %s.%s\n", revoked.Entry, strings.Join(revoked.Enforced, ", "), note)
 }
 
 // describeInUse returns the separator and a warning about the nodes that use a revoked certificate, or

@@ -65,10 +65,6 @@ type revokeFunc func(context.Context, adminapi.Revoke) (adminapi.Revoked, error)
 // revokeSerials revokes each file by its serial number, after byName has revoked their holder.
 // It returns lines for the command's output, each with a leading line break.
 func revokeSerials(ctx context.Context, send revokeFunc, byName revocation.Entry, files []certificateFile) (note string, err error) {
-	if len(files) == 0 {
-		return fmt.Sprintf("\nFound no certificate of %s in a cluster directory. If the issuer's clock was ahead, "+
-			"a recent certificate is still valid: revoke it with --file or --serial.", byName.Name), nil
-	}
 	for _, f := range files {
 		_, err := send(ctx, f.request)
 		switch {
