@@ -206,13 +206,15 @@ with empty data directories, and add them with baton member add. To run the rest
 node alone, start it with --replicas 1.
 
 The new cluster keeps the certificate revocations in the backup. Repeat later
-revocations with baton cert revoke before you start the clients.
+revocations with baton cert revoke before you start the clients. Use --serial or
+--file if the holder has a newer certificate, because a name also revokes that one.
 
 If FILE is -, the backup is read from standard input. If the backup is truncated
 or corrupt, the command fails and leaves no files.
 
-The nodes may start in any order. If the empty nodes form a cluster first, that
-cluster adopts the backup, unless clients have already stored data in it.
+Start the restored node first. Otherwise the empty nodes can form a cluster, which
+lacks the revocations. That cluster adopts the backup only if clients have stored
+no data in it.
 Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton\n" +
 			"  gunzip <monday.backup.gz | baton backup restore - --data-dir /var/lib/baton",
