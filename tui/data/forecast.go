@@ -261,7 +261,7 @@ func hasNewDisk(sit forecast.Situation, n forecast.Node) bool {
 }
 
 // describeWinner says which of the candidates becomes leader, and why. The first candidate is the most likely
-// one, and wins by the given rule. busy reports whether the leader's log is growing.
+// one, and wins by the given rule. busy reports whether a log is growing.
 func describeWinner(candidates []string, rule election.Rule, busy bool) (text string, startsWithID bool) {
 	favorite := candidates[0]
 	all := strings.Join(candidates, " or ")

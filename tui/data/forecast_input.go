@@ -38,6 +38,7 @@ func (s *Snapshot) situation() forecast.Situation {
 	}
 	for i := range s.Nodes {
 		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], view, leader))
+		sit.Busy = sit.Busy || s.Nodes[i].mayCatchUpBeforeElection()
 	}
 	normalizePositions(sit.Nodes)
 	return sit
@@ -141,11 +142,21 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 	// Ignore position differences caused by polling at different times.
 	isCurrent := n.State == StateInSync && !(n.LagSeconds >= 1) // the lag is NaN if it is unknown
 	logUnknown := neverSeen && !n.Log.Known
-	if leader != nil && (isCurrent || logUnknown) {
+	if leader != nil && (isCurrent || logUnknown || n.mayCatchUpBeforeElection()) {
 		f.End = record.Position(leader.Status.Positions.Append)
 		f.LastEpoch = record.Epoch(s.Epoch)
 	}
 	return f
+}
+
+// electionDelaySeconds is the longest usual time from a leader's failure to the election: the default session timeout.
+const electionDelaySeconds = 4
+
+// mayCatchUpBeforeElection reports whether a slow follower can have the whole log when an election starts.
+// Data in transit still arrives after the leader has failed.
+func (n *Node) mayCatchUpBeforeElection() bool {
+	withinLagLimit := n.State == StateInSync || n.State == StateLagging
+	return withinLagLimit && 0 < n.LagBytes && n.LagBytes < n.ByteRate*electionDelaySeconds // false if either is unknown
 }
 
 // isIsolated reports whether a demo has partitioned the node from all of its peers, in at least one direction.

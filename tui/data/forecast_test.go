@@ -1,6 +1,7 @@
 package data_test
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/demo/fault"
 	"baton/node/adminapi"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
@@ -393,8 +395,35 @@ func TestForecastConsidersASlowFollower(t *testing.T) {
 		s.LeaderNode().ByteRate = 1000
 		slow := s.NodeByID("n2")
 		slow.LagSeconds = lag
+		slow.ByteRate = 0 // it receives nothing more before the election
 		slow.Status.Positions.Flush -= 1000
 		assert.Equal(t, want, s.Forecast(data.ActionKill, "n1").Summary(), "lag %v", lag)
+	}
+}
+
+// A slow follower receives the data in transit until the election starts. It can then win a tie.
+func TestForecastNamesAFollowerThatCanCatchUp(t *testing.T) {
+	for _, c := range []struct {
+		state    data.State
+		lagBytes float64
+		want     []string
+	}{
+		{data.StateInSync, 80_000, []string{"n2", "n3"}},
+		{data.StateLagging, 80_000, []string{"n2", "n3"}},
+		{data.StateLagging, 1_000_000, []string{"n3"}},
+		{data.StateLagging, math.NaN(), []string{"n3"}},
+	} {
+		s := tuitest.MustState("healthy")
+		s.NodeByID("n3").ByteRate = 0
+		slow := s.NodeByID("n2")
+		slow.State, slow.LagBytes = c.state, c.lagBytes
+		slow.LagSeconds = 7
+		slow.ByteRate = fault.ThrottleAmount
+		slow.Status.Positions.Flush -= 1000
+		assert.ElementsMatch(t, c.want, s.Forecast(data.ActionPause, "n1").Candidates, "%+v", c)
+
+		s.LeaderNode().ByteRate = 0
+		assert.ElementsMatch(t, c.want, s.Forecast(data.ActionPause, "n1").Candidates, "idle leader, %+v", c)
 	}
 }
 

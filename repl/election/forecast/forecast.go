@@ -50,7 +50,7 @@ type Situation struct {
 	Policy    quorum.Policy
 	Nodes     []Node
 	Cut       map[Route]bool // directions in which all traffic is dropped
-	// Busy is true if messages are being sent. Any follower that is in sync may then have the
+	// Busy is true if a log is growing. Any follower that is in sync may then have the
 	// longest log when the election starts.
 	Busy bool
 }
