@@ -104,6 +104,10 @@ def connect(host):
         connection.stomp.connect()
         connection.expect("connected")
         yield connection
+    except AttributeError as error:  # stomp.py raises this if the socket closes during a send
+        if connection.stomp.transport.socket:
+            raise
+        raise ConnectionError("disconnected") from error
     finally:
         sock = connection.stomp.transport.socket
         if sock:
