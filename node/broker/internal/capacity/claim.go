@@ -36,7 +36,7 @@ func (a *Admission) newClaim(b *Batch, index int) *Claim {
 		queues:    make([]queueClaim, len(b.Targets)),
 	}
 	if a.store.limit > 0 && a.store.admitsToExcess(b) {
-		a.inExcess.add(b, a.sizeOf)
+		a.inExcess.add(b, a.indexedUsage)
 	} else {
 		a.store.widen(c.bytes)
 	}

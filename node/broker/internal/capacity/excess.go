@@ -26,15 +26,15 @@ func (s store) admitsToExcess(b *Batch) bool {
 type excessQueues map[string]excessQueue
 
 type excessQueue struct {
-	before int64 // size of the queue before its first bytes of excess
+	before int64 // indexed size of the queue before its first bytes of excess
 	bytes  int64
 }
 
 // excessQueuesMax bounds the time for an update. The excess in further queues counts against the reserve.
 const excessQueuesMax = 256
 
-// add records a batch before sizeOf includes it.
-func (e excessQueues) add(b *Batch, sizeOf func(queue string) int64) {
+// add records a batch that is being admitted. It ignores the claims of other batches, which can count twice or be canceled.
+func (e excessQueues) add(b *Batch, indexed func(queue string) Usage) {
 	left := b.growth() // several targets can share a body
 	for i := 0; i < len(b.Targets) && left > 0; i++ {
 		t := &b.Targets[i]
@@ -43,7 +43,7 @@ func (e excessQueues) add(b *Batch, sizeOf func(queue string) int64) {
 			continue
 		}
 		if !isKnown {
-			q.before = sizeOf(t.Queue)
+			q.before = indexed(t.Queue).Bytes
 		}
 		bytes := min(t.Added.Bytes, left)
 		left -= bytes
