@@ -12,7 +12,7 @@ runs:
       with:
         distribution: temurin
         java-version: "25"
-    - uses: stCarolas/setup-maven@v5
+    - uses: stCarolas/setup-maven@v5.1 # the tag v5 stays on Node.js 20
       with:
         maven-version: "3.10.3"
     - uses: actions/setup-node@v7
