@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// headerCacheBytes is the size of the header cache. It holds about 25,000 messages with few headers.
+	// headerCacheBytes is the size of the header cache. It holds about 18,000 messages with four short headers.
 	headerCacheBytes = 8 << 20
 	// cachedHeadersMax is the size in bytes of the largest entry.
 	cachedHeadersMax = headerCacheBytes / 64
