@@ -49,7 +49,7 @@ func TestDefaultLimitsAreAccepted(t *testing.T) {
 	require.NoError(t, s.Validate())
 }
 
-// For any memory, the defaults are valid, and all that they allow fits into 84/128 of it.
+// For any memory, the defaults are valid, and all that they allow fits into 90/128 of it.
 func TestDefaultLimitsFitTheMemory(t *testing.T) {
 	for _, like := range []string{"", "activemq"} {
 		for memory := int64(MemoryMin); memory < 1<<41; memory += memory / 199 {
@@ -61,7 +61,9 @@ func TestDefaultLimitsFitTheMemory(t *testing.T) {
 			shares := s.BodyMemory + s.OutputMemory + b.MemoryBytes + b.ReplyBytes + b.ConnectionBytes + b.BatchReserve +
 				b.TransactionMemory + b.ProposalBytes + b.WaitingBytes + b.SelectorBytes
 			objectKiB := int64(160*s.MaxConnections + 5*b.Queues + b.Consumers + 12*b.Durables)
-			require.LessOrEqual(t, shares+objectKiB<<10+2*l.Body+5*b.TransactionBytes, memory/128*84, "%d bytes", memory)
+			beyondShares := b.ConnectionBytes + b.SelectorBytes/4 + 2*l.Body + 5*b.TransactionBytes
+			require.Equal(t, shares+objectKiB<<10+beyondShares, l.clientMemory(), "%d bytes", memory)
+			require.LessOrEqual(t, l.clientMemory(), memory/128*90, "%d bytes", memory)
 			require.Greater(t, b.TransactionBytes, l.Body, "a transaction holds the largest message at %d bytes", memory)
 			if memory >= 1280<<20 {
 				require.GreaterOrEqual(t, l.Body, int64(16<<20))
@@ -83,8 +85,8 @@ func TestLimitsBeyondTheMemoryCauseAWarning(t *testing.T) {
 	for want, l := range map[string]Limits{
 		"memory is 4GiB, but the host or container has only 2GiB":     {Memory: 4 << 30, HostMemory: 2 << 30},
 		"memory is 256MiB, but the host or container has only 128MiB": {HostMemory: 128 << 20},
-		"memory (2GiB) leaves them only 1344MiB":                      {Memory: 2 << 30, Server: connector.Limits{MaxConnections: 10_000}},
-		"memory (1GiB) leaves them only 672MiB":                       {Memory: 1 << 30, Broker: broker.Limits{Queues: math.MaxInt}},
+		"memory (2GiB) leaves them only 1440MiB":                      {Memory: 2 << 30, Server: connector.Limits{MaxConnections: 10_000}},
+		"memory (1GiB) leaves them only 720MiB":                       {Memory: 1 << 30, Broker: broker.Limits{Queues: math.MaxInt}},
 	} {
 		require.Empty(t, l.validate())
 		warnings := Config{Limits: l}.Warnings()

@@ -9,7 +9,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-// This file divides Limits.Memory. Clients may use 84/128 of it. The remainder is for the log
+// This file divides Limits.Memory. Clients may use 90/128 of it. The remainder is for the log
 // buffers, the index, the admin API and garbage; see operations/sizing.md in the manual.
 
 // MemoryMin is the smallest valid value of [Limits.Memory], in bytes.
@@ -21,7 +21,7 @@ const assumedMemory = 4 << 30
 // Limits.Memory consists of memoryParts equal parts. Each constant below is a number of such parts.
 const (
 	memoryParts = 128
-	clientParts = 84 // the bound for Limits.clientMemory
+	clientParts = 90 // the bound for Limits.clientMemory
 
 	// The shares; see package limit.
 	bodyParts        = 8
@@ -120,12 +120,14 @@ func (l Limits) clientMemory() int64 {
 	s, b := &l.Server, &l.Broker
 	shares := s.BodyMemory + s.OutputMemory + b.MemoryBytes + b.ReplyBytes + b.ConnectionBytes + b.BatchReserve +
 		b.TransactionMemory + b.ProposalBytes + b.WaitingBytes + b.SelectorBytes
+	absentClients := b.ConnectionBytes
+	selectorProgress := b.SelectorBytes / 4
 	growingBody := connector.BodyCopies * l.Body // one body without content-length may exceed its share
 	appliedTransaction := applyFactor * b.TransactionBytes
 	routedCopies := b.TransactionBytes
 	objects := objectBytes(s.MaxConnections, connectionBytes) + objectBytes(b.Queues, queueBytes) +
 		objectBytes(b.Consumers, consumerBytes) + objectBytes(b.Durables, durableBytes)
-	return shares + growingBody + appliedTransaction + routedCopies + objects
+	return shares + absentClients + selectorProgress + growingBody + appliedTransaction + routedCopies + objects
 }
 
 // objectBytes returns the memory of count objects. It lowers a huge count, so that sums do not overflow.
