@@ -41,6 +41,8 @@ type scriptStep struct {
 	isFirst bool
 	before  leadership // the last leader before the action
 	begunAt time.Time  // time of the last state before the action
+	// endangers is true if the action, together with the earlier faults, affects that leader or its quorum.
+	endangers bool
 	// foundProblem is true if a condition of this step has found a problem. Its text takes precedence over that of "blocked".
 	foundProblem bool
 	// revise returns the explanation with the latest figure for $outage. It is nil until such an explanation is shown.
@@ -239,7 +241,8 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	r.observe(&o.Now)
 	s.before = r.last
 	s.begunAt = o.Now.At
-	if s.canCauseElection(&o.Now, target) {
+	s.endangers = s.canCauseElection(&o.Now, target)
+	if s.endangers {
 		r.endangered = r.last.epoch
 	}
 	if s.isFirst {

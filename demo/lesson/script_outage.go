@@ -52,21 +52,25 @@ func (s *scriptStep) selectOutage(o *Observation) func([]failover.Outage) string
 	epoch := s.run.last.epoch
 	from, to := o.AtAction.At, o.Now.At
 	acceptsElection := epoch > s.run.firstEpoch
+	// The recorded start of an outage can be too early, so an outage of a later step can seem to begin in this one.
+	mayEndLater := s.endangers && epoch == s.before.epoch
 	unrecorded := "an unknown time"
 	switch v := s.run.service; {
 	case v.interrupted:
 		from = v.from
 		acceptsElection = false
+		mayEndLater = true
 		if v.leaderless && to.Sub(from) >= time.Second {
 			unrecorded = "at least " + textfmt.Duration(to.Sub(from))
 		}
 	case o.Acted && !v.to.Before(s.begunAt):
 		from = slices.MinFunc([]time.Time{from, v.from}, time.Time.Compare)
 		acceptsElection = epoch > s.before.epoch
+		mayEndLater = false
 	}
 	return func(outages []failover.Outage) string {
 		for _, outage := range slices.Backward(outages) {
-			endsInStep := outage.Epoch > epoch || (outage.Epoch == epoch && outage.End().After(from))
+			endsInStep := (outage.Epoch > epoch && mayEndLater) || (outage.Epoch == epoch && outage.End().After(from))
 			isOfStep := endsInStep && outage.Start.Before(to)
 			isOfElection := acceptsElection && outage.HasElection() && outage.Epoch == epoch
 			switch {

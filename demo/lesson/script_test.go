@@ -449,6 +449,43 @@ func TestOutageIsNeverAnEarlierOne(t *testing.T) {
 	}
 }
 
+// If all nodes die, the outage starts at the last saved sign of service, which can precede the end of the previous step.
+func TestOutageIsNeverALaterOne(t *testing.T) {
+	for action, electedFirst := range map[string]bool{"transfer": true, "kill n3+n4+n5": false} {
+		l := steps(t, "do: "+action+", expect: [wait 2s], explain: $outage", "expect: [wait 1s], explain: $outage", "expect: [wait 1m]")
+		onStage(t, l, true, func(s *stage) {
+			start := time.Now()
+			s.pass(poll)
+			s.Leader = ""
+			s.pass(poll)
+			s.Leader = "n1"
+			if electedFirst {
+				s.elect("n2")
+			}
+			s.Outages = []failover.Outage{{EpochBefore: 1, Epoch: s.Epoch, Start: start, Duration: 300 * time.Millisecond}}
+			s.pass(4 * time.Second)
+			second := s.step(1).Explain
+			later := failover.Outage{EpochBefore: s.Epoch, Epoch: s.Epoch + 1, Start: start.Add(time.Second), Duration: 5 * time.Second}
+			s.Outages = append(s.Outages, later)
+			s.elect("n1")
+			s.pass(poll)
+			assert.Equal(t, "300 ms", s.step(0).Explain, action)
+			assert.Equal(t, second, s.step(1).Explain, action)
+		})
+	}
+}
+
+func TestOutageCanShowAfterItsStep(t *testing.T) {
+	onStage(t, steps(t, "do: cut leader, expect: [wait 200ms], explain: $outage", "expect: [wait 1m]"), true, func(s *stage) {
+		start := time.Now()
+		s.pass(time.Second)
+		s.elect("n2")
+		s.Outages = []failover.Outage{{EpochBefore: 1, Epoch: 2, Start: start, Duration: 1100 * time.Millisecond}}
+		s.pass(poll)
+		assert.Equal(t, "1.10 s", s.step(0).Explain)
+	})
+}
+
 func TestAsideOmitsAnElectionThatTheLessonCaused(t *testing.T) {
 	for actions, unrelated := range map[string]bool{
 		"blackout, start-all": false, "kill n1, start n1": false, "kill n2+n3+n4, start n2": false,
