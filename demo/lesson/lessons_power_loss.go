@@ -133,7 +133,8 @@ func powerOnStep(r *syncRun) Step {
 				return stopped + " started after the election, and has committed records that the leader lacks. It stopped " +
 					"to avoid discarding them. An operator could recover them. The lesson will wipe the node before the second run."
 			}
-			return describeElection(&s.Now, actingLeader(&s.Now))
+			text, _ := describeElection(&s.Now, actingLeader(&s.Now))
+			return text
 		},
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"baton/demo/fault"
 	"baton/demo/lesson/lessonfile"
 	"baton/node/adminapi"
-	"baton/node/adminapi/failover"
 	"baton/repl/quorum"
 )
 
@@ -45,8 +44,8 @@ type scriptStep struct {
 	endangers bool
 	// foundProblem is true if a condition of this step has found a problem. Its text takes precedence over that of "blocked".
 	foundProblem bool
-	// revise returns the explanation with the latest figure for $outage. It is nil until such an explanation is shown.
-	revise func([]failover.Outage) string
+	// revise returns the explanation with the latest $outage and $winner. It is nil until such an explanation is shown.
+	revise func(*State) string
 }
 
 // newScript returns the steps of a file for one run.

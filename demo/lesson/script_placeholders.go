@@ -9,7 +9,6 @@ import (
 
 	"baton/demo/lesson/lessonfile"
 	"baton/node/adminapi"
-	"baton/node/adminapi/failover"
 	"baton/repl/election"
 )
 
@@ -18,13 +17,19 @@ func (s *scriptStep) expand(o *Observation, text string) string {
 	return lessonfile.Expand(text, func(word string) string { return s.placeholder(o, word) })
 }
 
+// namedLeader returns the leader that a text names.
+func (s *scriptStep) namedLeader(state *State) leadership {
+	leader := actingLeader(state)
+	last := state.Node(s.run.last.node)
+	if leader.node == "" && last.Up && last.Status.Role == adminapi.RoleLeader && !hasDefect(state, last.ID) { // its status is late
+		return s.run.last
+	}
+	return leader
+}
+
 // placeholder returns the value of one of [lessonfile.Placeholders], or of a name.
 func (s *scriptStep) placeholder(o *Observation, word string) string {
-	leader := actingLeader(&o.Now)
-	last := o.Now.Node(s.run.last.node)
-	if leader.node == "" && last.Up && last.Status.Role == adminapi.RoleLeader && !hasDefect(&o.Now, last.ID) { // its status is late
-		leader = s.run.last
-	}
+	leader := s.namedLeader(&o.Now)
 	switch word {
 	case "leader":
 		return cmp.Or(leader.node, "no node")
@@ -43,7 +48,8 @@ func (s *scriptStep) placeholder(o *Observation, word string) string {
 	case "confirmed", "received", "rejected", "lost", "depth":
 		return strconv.FormatUint(count(o, word, ""), 10)
 	case "winner":
-		return describeElection(&o.Now, leader)
+		text, _ := describeElection(&o.Now, leader)
+		return text
 	case "aside":
 		if !o.Acted || leader.epoch <= s.before.epoch || s.run.endangered == s.before.epoch {
 			return ""
@@ -57,34 +63,45 @@ func (s *scriptStep) placeholder(o *Observation, word string) string {
 	return cmp.Or(o.Notes[word], word)
 }
 
-// explain notes that the step has passed, and returns its explanation. Only $outage can change afterwards, because a
-// node that was cut off or paused delivers its record of the outage late.
+// explain notes that the step has passed, and returns its explanation. Only $outage and $winner can change afterwards,
+// because a node that was cut off, paused or restarted delivers its records late.
 func (s *scriptStep) explain(o *Observation) string {
 	s.run.passedAt = o.Now.At
-	const mark = "\x00" // no text contains a control character
+	const outageMark, winnerMark = "\x00", "\x01" // no text contains a control character
 	text := lessonfile.Expand(s.Explain, func(word string) string {
-		if word == "outage" {
-			return mark
+		switch word {
+		case "outage":
+			return outageMark
+		case "winner":
+			return winnerMark
 		}
 		return s.placeholder(o, word)
 	})
-	if !strings.Contains(text, mark) {
+	if !strings.ContainsAny(text, outageMark+winnerMark) {
 		return text
 	}
-	format := s.selectOutage(o)
-	s.revise = func(outages []failover.Outage) string { return strings.ReplaceAll(text, mark, format(outages)) }
-	return s.revise(o.Now.Outages)
+	formatOutage := s.selectOutage(o)
+	leader := s.namedLeader(&o.Now)
+	winner, isFinal := "", false
+	s.revise = func(state *State) string {
+		if !isFinal {
+			winner, isFinal = describeElection(state, leader)
+		}
+		return strings.ReplaceAll(strings.ReplaceAll(text, outageMark, formatOutage(state.Outages)), winnerMark, winner)
+	}
+	return s.revise(&o.Now)
 }
 
-// describeElection says which rule decided the election of a leader.
-func describeElection(state *State, leader leadership) string {
+// describeElection says which rule decided the election of a leader. The text is final unless the state lacks the event
+// of that election.
+func describeElection(state *State, leader leadership) (text string, isFinal bool) {
 	if leader.node == "" {
-		return "The cluster has no leader."
+		return "The cluster has no leader.", true
 	}
 	for _, e := range slices.Backward(state.Events) {
 		if e.Kind == adminapi.KindElected && e.Epoch == leader.epoch {
-			return e.Fields["leader"] + " won the election because " + election.Rule(e.Fields["rule"]).Explain() + "."
+			return e.Fields["leader"] + " won the election because " + election.Rule(e.Fields["rule"]).Explain() + ".", true
 		}
 	}
-	return leader.node + " is the leader."
+	return leader.node + " is the leader.", false
 }

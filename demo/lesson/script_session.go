@@ -16,7 +16,7 @@ func (s *Session) updateScript(step *Step, v *StepView) {
 	o := &s.mu.observation
 	for i, earlier := range s.mu.steps {
 		if earlier.script != nil && earlier.script.revise != nil {
-			s.mu.view.Steps[i].Explain = earlier.script.revise(o.Now.Outages)
+			s.mu.view.Steps[i].Explain = earlier.script.revise(&o.Now)
 		}
 	}
 	if step.script == nil || v.Ready {

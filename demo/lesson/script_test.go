@@ -417,6 +417,22 @@ func TestExplanationStatesTheRecordedOutage(t *testing.T) {
 	})
 }
 
+// A restarted node can report that it leads before its events arrive.
+func TestExplanationStatesALateElection(t *testing.T) {
+	onStage(t, steps(t, "do: restart leader, expect: [wait 1s], explain: $winner", "expect: [wait 1m]"), true, func(s *stage) {
+		s.during = func() { s.elect("n1") }
+		s.pass(2 * time.Second)
+		assert.Equal(t, "n1 is the leader.", s.step(0).Explain)
+		fields := map[string]string{"leader": "n1", "rule": "only_candidate"}
+		s.Events = []adminapi.Event{{Seq: 1, At: time.Now(), Epoch: 2, Kind: adminapi.KindElected, Fields: fields}}
+		s.elect("n2")
+		s.pass(poll)
+		s.Events = nil // old events are discarded
+		s.pass(poll)
+		assert.Equal(t, "n1 won the election because it is the only candidate.", s.step(0).Explain)
+	})
+}
+
 func TestOutageIsNeverAnEarlierOne(t *testing.T) {
 	for leader, ongoing := range map[string]string{"": `^at least 2\.\d+ s$`, "n2": "^an unknown time$"} { // full disks leave the leader
 		l := steps(t, "do: kill leader, expect: [new leader], explain: $outage",
