@@ -154,13 +154,16 @@ func (p *parser) verb(line int, name string) (fault.Verb, bool) {
 	if i := slices.Index(valid, name); i >= 0 {
 		return verbs[i], true
 	}
-	candidates := slices.Clone(valid)
-	for _, v := range verbs { // the flag --fault has names such as kill-leader
-		if v.Scope == fault.ScopeProcess && strings.HasPrefix(name, v.Name+"-") {
-			candidates = append(candidates, v.Name+" "+name[len(v.Name)+1:])
+	advice := advise(name, valid, valid)
+	if meant, target, _ := strings.CutLast(name, "-"); slices.Contains(valid, meant) { // --fault has names such as kill-leader
+		switch {
+		case target == All:
+			advice = "did you mean " + quote(meant+" "+fault.JoinTarget(p.nodeWords()[:p.nodes])) + "?"
+		case target == ZooKeeper || slices.Contains(p.nodeWords(), target):
+			advice = "did you mean " + quote(meant+" "+target) + "?"
 		}
 	}
-	p.failf(line, "unknown action %s: %s", quote(name), advise(name, candidates, valid))
+	p.failf(line, "unknown action %s: %s", quote(name), advice)
 	if i := slices.Index(valid, nearest(name, valid)); i >= 0 {
 		return verbs[i], false
 	}

@@ -96,6 +96,8 @@ var mistakes = []struct{ text, says string }{
 
 	{step("do: kil leader"), `line 4: unknown action "kil": did you mean "kill"?`},
 	{step("do: kill-leader"), `line 4: unknown action "kill-leader": did you mean "kill leader"?`},
+	{step("do: cut-leader"), `line 4: unknown action "cut-leader": did you mean "cut leader"?`},
+	{step("do: kill-all"), `line 4: unknown action "kill-all": did you mean "kill n1+n2+n3"?`},
 	{step("do: copy-dir n1"), `line 4: unknown action "copy-dir"`},
 	{step("do: [kill n1, kill n2]"), `line 4: "do" is one action`},
 	{step("do: kill n4"), `line 4: unknown node "n4": use one of: n1, n2, n3, leader, follower`},
