@@ -158,6 +158,24 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 	}
 }
 
+func TestHintLeavesTheStoryOnTheScreen(t *testing.T) {
+	hints := 0
+	for _, book := range lesson.Catalog() {
+		d := pagetest.New(t, Screen, "lesson", 80, 24).Send("h")
+		l := lesson.NewSession(book, nil, false).View()
+		d.Context.Snap.Lesson = l
+		for l.Step = range l.Steps {
+			if s := l.Steps[l.Step]; s.Hint != "" {
+				hints++
+				screen := words(d.View())
+				assert.Contains(t, screen, "Hint: "+s.Hint, book.Name)
+				assert.Contains(t, screen, s.Story, book.Name)
+			}
+		}
+	}
+	require.NotZero(t, hints)
+}
+
 func TestContentsMarkHiddenLessons(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 20)
 	require.Contains(t, d.View(), "more below")

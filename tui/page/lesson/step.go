@@ -34,8 +34,9 @@ const (
 	rankBlank    rank = iota
 	rankFinished      // a confirmation that the marked choice implies
 	rankRead          // text that the learner has read before the current stage of the step
-	rankContext       // the story and the wait while the hint is shown, and the checks of a passed step
+	rankContext       // the wait while the hint is shown, and the checks of a passed step
 	rankAnswered      // the question and the chosen answer of a passed step
+	rankStory         // the story while the hint is shown; the timeline leaves room for this rank and the next
 	rankRequired
 )
 
@@ -130,7 +131,10 @@ func rankIf(condition bool, r rank) rank {
 
 // stepLines returns the text of the current step, or the summary of a finished lesson. It omits
 // optional parts that do not fit into a pane of h rows.
-func (v view) stepLines(w, h int) []string {
+func (v view) stepLines(w, h int) []string { return v.buildStep(w, h).fit(h - 2) }
+
+// buildStep is like stepLines, but keeps the optional parts of a step.
+func (v view) buildStep(w, h int) *textBuilder {
 	p := &textBuilder{view: v, w: w}
 	p.addLossBanner()
 	switch {
@@ -154,7 +158,7 @@ func (v view) stepLines(w, h int) []string {
 		}
 		p.addStep(step)
 	}
-	return p.fit(h - 2)
+	return p
 }
 
 // awaitsStart reports whether the first step waits for a cluster that has just been launched. The step's text may name a
@@ -245,7 +249,7 @@ func (p *textBuilder) addStory(s data.LessonStep, showHint bool) {
 	case s.Acted || s.NeedsUndo || s.Seen != "":
 		storyRank = rankRead
 	case showHint:
-		storyRank = rankContext
+		storyRank = rankStory
 	}
 	p.addParagraph(storyRank, style.Text, s.Story)
 	p.addBlankLine()

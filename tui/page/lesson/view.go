@@ -58,8 +58,7 @@ func (v view) comparisonWidth() (width int) {
 // is w cells wide. The timeline takes about half of the screen, and is omitted if the nodes do not fit.
 func (v view) renderTimeline(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
-	required := v.stepLines(inner, 0) // a pane without rows keeps only the required lines
-	text := slices.DeleteFunc(required, func(line string) bool { return line == "" })
+	text := slices.DeleteFunc(v.buildStep(inner, 0).lines, func(l rankedLine) bool { return l.rank < rankStory || l.text == "" })
 	stepRows := len(text) + 2        // including the border
 	fullHeight := v.H + v.DialogRows // including the rows of an open dialog
 	freeRows := fullHeight - stepRows
