@@ -64,23 +64,37 @@ func faultName(fault control.Request) string {
 }
 
 // applyToAll calls apply concurrently for every cluster, and shows the notice on each seat where it
-// succeeds. It returns a summary, which is an error if any call failed.
+// succeeds. It returns a summary, which is an error if any call failed. The error states each cause once.
 func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster) error) (string, error) {
 	all := r.occupants()
-	var failures []string
+	var causes []string
+	seatsOf := map[string][]string{} // by cause
+	applied := 0
 	errs := forEach(all, func(o *occupant) error { return apply(o.cluster) })
 	for i, err := range errs {
-		if err != nil {
-			failures = append(failures, fmt.Sprintf("; seat %d: %v", all[i].seat.Number, err))
-		} else {
+		if err == nil {
+			applied++
 			r.notify(all[i], notice)
+			continue
 		}
+		cause := err.Error()
+		if seatsOf[cause] == nil {
+			causes = append(causes, cause)
+		}
+		seatsOf[cause] = append(seatsOf[cause], strconv.Itoa(all[i].seat.Number))
 	}
-	summary := fmt.Sprintf("%s: applied to %d of %s", action, len(all)-len(failures), textfmt.Count(len(all), "seat"))
-	if len(failures) > 0 {
-		return "", errors.New(summary + strings.Join(failures, ""))
+	parts := []string{fmt.Sprintf("%s: applied to %d of %s", action, applied, textfmt.Count(len(all), "seat"))}
+	if causes == nil {
+		return parts[0], nil
 	}
-	return summary, nil
+	for _, cause := range causes {
+		noun := "seat "
+		if len(seatsOf[cause]) > 1 {
+			noun = "seats "
+		}
+		parts = append(parts, noun+strings.Join(seatsOf[cause], ", ")+": "+cause)
+	}
+	return "", errors.New(strings.Join(parts, "; "))
 }
 
 // outcome holds the facts in which equivalent forecasts agree. It has no node names or durations.

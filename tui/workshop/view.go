@@ -19,7 +19,8 @@ func (m *Model) View() string {
 	t := m.cfg.Theme
 	seats := m.cfg.Room.Seats()
 	dialogLines := m.dialogs.View()
-	available := m.h - len(dialogLines) - 1 // the rows above the dialog and the footer
+	footer := m.footerLines()
+	available := m.h - len(dialogLines) - len(footer) // the rows above the dialog and the footer
 
 	lines := m.headerLines(countTaken(seats), len(seats))
 	lines = lines[:max(0, min(len(lines), available))]
@@ -37,7 +38,7 @@ func (m *Model) View() string {
 
 	lines = append(lines, box.Render(t, append(tableLines, details...), m.w, height)...)
 	lines = append(lines, dialogLines...)
-	lines = append(lines, m.footerLine())
+	lines = append(lines, footer...)
 	return component.Finalize(t, lines, m.w, m.h)
 }
 
@@ -67,23 +68,32 @@ func (m *Model) headerLines(taken, seats int) []string {
 	return lines
 }
 
-// footerLine returns the status message, or else the keys. A dialog lists its own keys.
-func (m *Model) footerLine() (line string) {
+// footerLines returns the status message, or else the keys. A dialog lists its own keys. A message takes up to a third
+// of the screen.
+func (m *Model) footerLines() []string {
 	t := m.cfg.Theme
 	if m.status.Text != "" {
 		role := style.Accent
 		if m.status.IsError {
 			role = style.Bad
 		}
-		return " " + t.Paint(role, component.Cut(m.status.Text, m.w-1, t.Glyphs.Ellipsis))
+		lines := textfmt.WrapAll(m.status.Text, m.w-1)
+		if last := max(0, m.h/3-1); last < len(lines) {
+			lines = append(lines[:last], component.Cut(strings.Join(lines[last:], " "), m.w-1, t.Glyphs.Ellipsis))
+		}
+		for i, line := range lines {
+			lines[i] = " " + t.Paint(role, line)
+		}
+		return lines
 	}
 	if m.dialogs.Top() != nil {
-		return ""
+		return []string{""}
 	}
+	line := ""
 	for _, b := range m.keyMap() {
 		line += " " + b.Key() + " " + t.Paint(style.Dim, b.Label) + " "
 	}
-	return line
+	return []string{line}
 }
 
 // columns are the columns of the seat table. A narrow terminal omits the last ones. At 80 cells, the

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,7 +32,8 @@ type fixture struct {
 	address string // address of the trainer's machine
 
 	mu    sync.Mutex
-	calls []string // actions on the clusters, as "login action"
+	calls []string         // actions on the clusters, as "login action"
+	errs  map[string]error // results of those actions
 }
 
 // fakeCluster publishes one snapshot and records the actions on it.
@@ -82,7 +84,7 @@ func (f *fixture) openCluster(_ context.Context, seat workshop.Seat, warn func(e
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.calls = append(f.calls, seat.Login+" "+action)
-			return nil
+			return f.errs[seat.Login+" "+action]
 		},
 	}
 	c.snap.Lesson = &lesson.View{Book: []lesson.CatalogEntry{
@@ -247,6 +249,24 @@ func TestActionsOnAllSeatsNeedConfirmation(t *testing.T) {
 	require.Contains(t, f.press("l", "down", "enter", "y"), "lesson failover: applied to 2 of 2 seats")
 	require.Equal(t, page.LessonScreen, (<-ann.Notices).Link.Screen)
 	require.ElementsMatch(t, []string{"ann kill", "bob kill", "ann failover", "bob failover"}, f.calls)
+}
+
+func TestFailureOnAllSeatsIsShownInFull(t *testing.T) {
+	f := newFixture(t)
+	f.screen.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
+	f.press("a")
+	for _, name := range []string{"ann", "bob", "cy"} {
+		f.join(name)
+	}
+	const cause = "cannot start the lesson: n1 has exited during its start: no space is left on the device"
+	f.errs = map[string]error{"ann zookeeper": errors.New(cause), "bob zookeeper": errors.New("busy"), "cy zookeeper": errors.New(cause)}
+	screen := f.press("l", "enter", "y")
+	require.Contains(t, strings.Join(strings.Fields(screen), " "), "applied to 0 of 3 seats; seats 1, 3: "+cause+"; seat 2: busy")
+
+	f.errs["bob zookeeper"] = errors.New(strings.Repeat("long ", 1000))
+	screen = f.press("l", "enter", "y")
+	require.Contains(t, screen, "applied to 0 of 3 seats")
+	require.Contains(t, screen, "cy", "the table keeps its rows")
 }
 
 func TestTrainerScreenHasHelpAndFitsSmallTerminals(t *testing.T) {
