@@ -6,9 +6,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
+
+func TestNarrowTableKeepsCommonWordsWhole(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	entry := adminapi.AuditEntry{
+		At: d.Context.Snap.At, Node: "n1", User: "anonymous", Action: "delete queues", Details: "pattern=session.>",
+	}
+	m := &model{ctx: d.Context, rows: []adminapi.AuditEntry{entry}}
+	require.Regexp(t, `anonymous +delete queues +pattern=session\.> `, m.renderTable(78, 2)[1])
+}
 
 func TestAuditLog(t *testing.T) {
 	queues := &pagetest.Queues{}

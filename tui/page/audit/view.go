@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/node/adminapi"
@@ -80,11 +81,11 @@ func (m *model) renderTable(w, h int) []string {
 		Columns: []component.Column{
 			{Title: "TIME", Width: 8},
 			{Title: "NODE", Width: max(4, w/16), Distinct: component.CutMiddle},
-			{Title: "USER", Width: max(8, w/10), Distinct: component.CutMiddle},
-			{Title: "ACTION", Width: max(12, w/8)},
+			{Title: "USER", Width: max(9, w/10), Distinct: component.CutMiddle},
+			{Title: "ACTION", Width: max(13, w/8)},
 			{Title: "DETAILS", Distinct: component.Cut},
 			{Title: "MESSAGES", Width: 8, Right: true},
-			{Title: "OUTCOME", Width: max(7, w/8)},
+			{Title: "OUTCOME", Width: max(7, w/10)},
 		},
 	}
 	for _, e := range m.rows[first:min(len(m.rows), first+visibleRows)] {
@@ -99,6 +100,13 @@ func (m *model) renderTable(w, h int) []string {
 			cells = append(cells, component.Clean(text))
 		}
 		table.Rows = append(table.Rows, append(cells, outcome))
+	}
+	const nodeColumn, minWidthWithNode = 1, 100
+	if w < minWidthWithNode { // the entry below the table names the node
+		table.Columns = slices.Delete(table.Columns, nodeColumn, nodeColumn+1)
+		for i, cells := range table.Rows {
+			table.Rows[i] = slices.Delete(cells, nodeColumn, nodeColumn+1)
+		}
 	}
 	return table.Render(t, w, h)
 }
