@@ -30,15 +30,20 @@ func (r *Room) InjectFault(ctx context.Context, fault control.Request) (string, 
 // StartLesson starts a lesson on every cluster concurrently, and shows it on the participants'
 // consoles. The result is as for [Room.InjectFault].
 func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
-	r.mu.Lock()
-	r.assigned = assignment{lesson: name, at: time.Now()}
-	r.mu.Unlock()
-
+	assigned := assignment{lesson: name, at: time.Now()}
 	notice := tui.Notice{
 		Text: "the trainer started the lesson " + name,
 		Link: page.Link{Screen: page.LessonScreen, Item: name},
 	}
-	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error { return c.Lessons.Start(ctx, name) })
+	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error {
+		if err := c.Lessons.Start(ctx, name); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.assigned = assigned
+		return nil
+	})
 }
 
 // An assignment is the last lesson that the trainer has started for everyone. The zero value stands for any lesson.

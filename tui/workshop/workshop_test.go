@@ -269,6 +269,14 @@ func TestFailureOnAllSeatsIsShownInFull(t *testing.T) {
 	require.Contains(t, screen, "cy", "the table keeps its rows")
 }
 
+func TestLessonThatStartsNowhereIsNotAssigned(t *testing.T) {
+	f := newFixture(t)
+	f.join("ann")
+	f.errs = map[string]error{"ann zookeeper": errors.New("a lesson is starting")}
+	require.Contains(t, f.press("l", "down", "enter", "y"), "class: 0 of 1 done (failover)")
+	require.Contains(t, f.press("l", "enter", "y"), "class: 0 of 1 done (failover)")
+}
+
 func TestTrainerScreenHasHelpAndFitsSmallTerminals(t *testing.T) {
 	f := newFixture(t)
 	f.join("dora")
