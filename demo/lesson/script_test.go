@@ -417,6 +417,22 @@ func TestExplanationStatesTheRecordedOutage(t *testing.T) {
 	})
 }
 
+// A restarted node can report that it leads before its events arrive.
+func TestExplanationStatesALateElection(t *testing.T) {
+	onStage(t, steps(t, "do: restart leader, expect: [wait 1s], explain: $winner", "expect: [wait 1m]"), true, func(s *stage) {
+		s.during = func() { s.elect("n1") }
+		s.pass(2 * time.Second)
+		assert.Equal(t, "n1 is the leader.", s.step(0).Explain)
+		fields := map[string]string{"leader": "n1", "rule": "only_candidate"}
+		s.Events = []adminapi.Event{{Seq: 1, At: time.Now(), Epoch: 2, Kind: adminapi.KindElected, Fields: fields}}
+		s.elect("n2")
+		s.pass(poll)
+		s.Events = nil // old events are discarded
+		s.pass(poll)
+		assert.Equal(t, "n1 won the election because it is the only candidate.", s.step(0).Explain)
+	})
+}
+
 func TestOutageIsNeverAnEarlierOne(t *testing.T) {
 	for leader, ongoing := range map[string]string{"": `^at least 2\.\d+ s$`, "n2": "^an unknown time$"} { // full disks leave the leader
 		l := steps(t, "do: kill leader, expect: [new leader], explain: $outage",
@@ -447,6 +463,43 @@ func TestOutageIsNeverAnEarlierOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If all nodes die, the outage starts at the last saved sign of service, which can precede the end of the previous step.
+func TestOutageIsNeverALaterOne(t *testing.T) {
+	for action, electedFirst := range map[string]bool{"transfer": true, "kill n3+n4+n5": false} {
+		l := steps(t, "do: "+action+", expect: [wait 2s], explain: $outage", "expect: [wait 1s], explain: $outage", "expect: [wait 1m]")
+		onStage(t, l, true, func(s *stage) {
+			start := time.Now()
+			s.pass(poll)
+			s.Leader = ""
+			s.pass(poll)
+			s.Leader = "n1"
+			if electedFirst {
+				s.elect("n2")
+			}
+			s.Outages = []failover.Outage{{EpochBefore: 1, Epoch: s.Epoch, Start: start, Duration: 300 * time.Millisecond}}
+			s.pass(4 * time.Second)
+			second := s.step(1).Explain
+			later := failover.Outage{EpochBefore: s.Epoch, Epoch: s.Epoch + 1, Start: start.Add(time.Second), Duration: 5 * time.Second}
+			s.Outages = append(s.Outages, later)
+			s.elect("n1")
+			s.pass(poll)
+			assert.Equal(t, "300 ms", s.step(0).Explain, action)
+			assert.Equal(t, second, s.step(1).Explain, action)
+		})
+	}
+}
+
+func TestOutageCanShowAfterItsStep(t *testing.T) {
+	onStage(t, steps(t, "do: cut leader, expect: [wait 200ms], explain: $outage", "expect: [wait 1m]"), true, func(s *stage) {
+		start := time.Now()
+		s.pass(time.Second)
+		s.elect("n2")
+		s.Outages = []failover.Outage{{EpochBefore: 1, Epoch: 2, Start: start, Duration: 1100 * time.Millisecond}}
+		s.pass(poll)
+		assert.Equal(t, "1.10 s", s.step(0).Explain)
+	})
 }
 
 func TestAsideOmitsAnElectionThatTheLessonCaused(t *testing.T) {

@@ -30,15 +30,20 @@ func (r *Room) InjectFault(ctx context.Context, fault control.Request) (string, 
 // StartLesson starts a lesson on every cluster concurrently, and shows it on the participants'
 // consoles. The result is as for [Room.InjectFault].
 func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
-	r.mu.Lock()
-	r.assigned = assignment{lesson: name, at: time.Now()}
-	r.mu.Unlock()
-
+	assigned := assignment{lesson: name, at: time.Now()}
 	notice := tui.Notice{
 		Text: "the trainer started the lesson " + name,
 		Link: page.Link{Screen: page.LessonScreen, Item: name},
 	}
-	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error { return c.Lessons.Start(ctx, name) })
+	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error {
+		if err := c.Lessons.Start(ctx, name); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.assigned = assigned
+		return nil
+	})
 }
 
 // An assignment is the last lesson that the trainer has started for everyone. The zero value stands for any lesson.
@@ -64,23 +69,37 @@ func faultName(fault control.Request) string {
 }
 
 // applyToAll calls apply concurrently for every cluster, and shows the notice on each seat where it
-// succeeds. It returns a summary, which is an error if any call failed.
+// succeeds. It returns a summary, which is an error if any call failed. The error states each cause once.
 func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster) error) (string, error) {
 	all := r.occupants()
-	var failures []string
+	var causes []string
+	seatsOf := map[string][]string{} // by cause
+	applied := 0
 	errs := forEach(all, func(o *occupant) error { return apply(o.cluster) })
 	for i, err := range errs {
-		if err != nil {
-			failures = append(failures, fmt.Sprintf("; seat %d: %v", all[i].seat.Number, err))
-		} else {
+		if err == nil {
+			applied++
 			r.notify(all[i], notice)
+			continue
 		}
+		cause := err.Error()
+		if seatsOf[cause] == nil {
+			causes = append(causes, cause)
+		}
+		seatsOf[cause] = append(seatsOf[cause], strconv.Itoa(all[i].seat.Number))
 	}
-	summary := fmt.Sprintf("%s: applied to %d of %s", action, len(all)-len(failures), textfmt.Count(len(all), "seat"))
-	if len(failures) > 0 {
-		return "", errors.New(summary + strings.Join(failures, ""))
+	parts := []string{fmt.Sprintf("%s: applied to %d of %s", action, applied, textfmt.Count(len(all), "seat"))}
+	if causes == nil {
+		return parts[0], nil
 	}
-	return summary, nil
+	for _, cause := range causes {
+		noun := "seat "
+		if len(seatsOf[cause]) > 1 {
+			noun = "seats "
+		}
+		parts = append(parts, noun+strings.Join(seatsOf[cause], ", ")+": "+cause)
+	}
+	return "", errors.New(strings.Join(parts, "; "))
 }
 
 // outcome holds the facts in which equivalent forecasts agree. It has no node names or durations.
