@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync/atomic"
 )
 
 // WriterTarget is a [Target] that writes each copy to Out. If Out is a regular file, a copy
@@ -24,10 +23,8 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 		err error
 	}
 	done := make(chan outcome, 1)
-	var written atomic.Int64
 	go func() {
-		err := t.writeCopies(copies, &written)
-		n := int(written.Load())
+		n, err := t.writeCopies(copies)
 		if syncErr := syncRegularFile(t.Out); syncErr != nil {
 			n, err = 0, syncErr
 		}
@@ -38,9 +35,6 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 	case o = <-done:
 	case <-ctx.Done():
 		o.err = fmt.Errorf("the output is blocked: %w", ctx.Err())
-		if _, needsSync := regularFile(t.Out); !needsSync {
-			o.n = min(int(written.Load()), len(copies)-1)
-		}
 	}
 	if o.err != nil {
 		o.err = fmt.Errorf("cannot print a message, which %s: %w", copies[o.n].describeFate(), o.err)
@@ -48,20 +42,19 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 	return o.n, o.err
 }
 
-// writeCopies formats and writes the copies in order, and counts each complete one in written.
-func (t WriterTarget[M]) writeCopies(copies []Copy[M], written *atomic.Int64) error {
-	for _, c := range copies {
+// writeCopies formats and writes the copies in order, and returns how many were written.
+func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
+	for i, c := range copies {
 		b, err := t.Format(c.Message)
 		if err != nil {
-			return err
+			return i, err
 		}
-		n, err := t.Out.Write(b)
+		written, err := t.Out.Write(b)
 		if err != nil {
-			return errors.Join(err, removePartialWrite(t.Out, n))
+			return i, errors.Join(err, removePartialWrite(t.Out, written))
 		}
-		written.Add(1)
 	}
-	return nil
+	return len(copies), nil
 }
 
 // removePartialWrite truncates a regular file by the n bytes of a failed write. A repeated command would otherwise

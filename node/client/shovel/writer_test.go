@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBlockedOutputKeepsTheWrittenCopies(t *testing.T) {
+// The reader of a blocked pipe may never read what the pipe holds.
+func TestBlockedOutputConfirmsNoCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		defer r.Close()
@@ -19,6 +20,6 @@ func TestBlockedOutputKeepsTheWrittenCopies(t *testing.T) {
 		target := WriterTarget[int]{Out: w, Format: func(int) ([]byte, error) { return []byte("x"), nil }}
 		n, err := target.Store(ctx, make([]Copy[int], 10))
 		require.ErrorContains(t, err, "the output is blocked")
-		require.Equal(t, 3, n)
+		require.Zero(t, n)
 	})
 }
