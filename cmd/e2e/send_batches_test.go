@@ -14,6 +14,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
 	"baton/node/client"
+	"baton/node/client/shovel"
 )
 
 // numberedExport returns the lines of an export whose bodies are 0 to n-1.
@@ -224,4 +225,28 @@ func TestReceiveLeavesTheOtherMessagesUnmarked(t *testing.T) {
 		require.Equal(t, fmt.Sprint(700+i), string(m.Body))
 		require.False(t, m.Redelivered, i)
 	}
+}
+
+// A message in a pipe is lost if the reader exits, as head does. The wait for each acknowledgement lets it exit first.
+func TestBatchesForAnOutputGrowSlowly(t *testing.T) {
+	batontest.Long(t, "starts servers")
+	t.Parallel()
+	const count = 6000
+	b := startBroker(t)
+	b.send(t, "/queue/q", count)
+	source := &shovel.STOMPSource{
+		Client:      dialSTOMP(t, client.Config{Addresses: []string{b.stomp}, Shovel: true}),
+		Destination: "/queue/q",
+	}
+	defer source.Close()
+	largest := 0
+	for received := 0; received < count; {
+		batch, err := source.Receive(within(t), 0)
+		require.NoError(t, err)
+		require.LessOrEqual(t, len(batch), max(64, received/8))
+		require.NoError(t, source.Ack(within(t), batch))
+		received += len(batch)
+		largest = max(largest, len(batch))
+	}
+	require.Greater(t, largest, 64)
 }
