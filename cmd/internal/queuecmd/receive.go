@@ -31,6 +31,9 @@ escaped. A pipe or a file receives the body unchanged. A JMS map or stream messa
 is printed as JSON. The command fails at a message whose body it cannot receive,
 such as a JMS object message, and leaves that message in the queue.
 
+A message in a pipe counts as written. To take only some messages, use --count
+instead of a reader that exits early, such as head.
+
 The output of -o json is an export, which baton send --load can send again. It
 has the headers, the types of JMS properties, and binary bodies. With -o json,
 the command also fails at a map or stream message and at a header that JSON
