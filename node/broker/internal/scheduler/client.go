@@ -50,7 +50,8 @@ func (c *Client) Remove(ctx context.Context, selected Filter) (removed int, err 
 	if c.user.Permissions != nil {
 		filter.by = c.user
 	}
-	removed, err = c.scheduler.removeScheduled(ctx, filter)
+	seqs, err := c.scheduler.removeScheduled(ctx, filter)
+	removed = len(seqs)
 	if removed > 0 {
 		c.session.Audit("unschedule", selected.ID, new(uint64(removed)))
 	}

@@ -30,7 +30,8 @@ type scheduleFilter struct {
 // Remove removes the selected scheduled messages, waits until the removal is applied, and returns their
 // count. Errors: ErrClosed, and errors from the Proposer, ctx, the index and the log.
 func (sc *Scheduler) Remove(ctx context.Context, filter Filter) (removed int, err error) {
-	return sc.removeScheduled(ctx, scheduleFilter{Filter: filter})
+	seqs, err := sc.removeScheduled(ctx, scheduleFilter{Filter: filter})
+	return len(seqs), err
 }
 
 // Count returns the number of scheduled messages that Remove would remove. Errors come from the index and
@@ -41,45 +42,106 @@ func (sc *Scheduler) Count(filter Filter) (int, error) {
 }
 
 // removeScheduled implements Remove. It searches on the caller's goroutine, and then removes the messages
-// on the goroutine of runDeliveries.
-func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter) (removed int, err error) {
+// on the goroutine of runDeliveries. It returns their sequence numbers, also after an error.
+func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter) (removed []record.Sequence, err error) {
 	sc.term.Store().CatchUp()
 	// The first search runs on the caller's goroutine, so that it does not delay deliveries. Its result is
 	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
-	found, next, err := sc.findAll(ctx, filter)
+	r := &removal{filter: filter, done: make(chan struct{})}
+	r.found, r.next, err = sc.findAll(ctx, filter)
 	if err != nil {
-		return 0, err
-	}
-
-	type outcome struct {
-		removed int
-		err     error
-	}
-	done := make(chan outcome, 1)
-	task := func() { // the removal continues even if the caller stops waiting
-		n, inDoubt, err := sc.removeMatches(filter, found, next)
-		done <- outcome{n, err}
-		if inDoubt != 0 {
-			sc.awaitRemoval(inDoubt)
-		}
-		if n > 0 || inDoubt != 0 { // a removed message may have blocked others
-			sc.postponed.retryAll()
-			sleep.Wake(sc.deliveries.wake)
-		}
+		return nil, err
 	}
 
 	select {
-	case sc.deliveries.tasks <- task:
+	case sc.deliveries.tasks <- func() { sc.removeTogether(r) }:
+	case sc.removals <- r:
 	case <-ctx.Done():
-		return 0, fmt.Errorf("the request ended while scheduled messages were being delivered: %w", ctx.Err())
+		return nil, fmt.Errorf("the request ended while scheduled messages were being delivered: %w", ctx.Err())
 	case <-sc.stopped:
-		return 0, brokererr.ErrClosed
+		return nil, brokererr.ErrClosed
 	}
 	select {
-	case o := <-done:
-		return o.removed, o.err
-	case <-ctx.Done():
-		return 0, fmt.Errorf("the outcome is in doubt: %w", ctx.Err())
+	case <-r.done:
+		return r.removed, r.err
+	case <-ctx.Done(): // the removal continues
+		return nil, fmt.Errorf("the outcome is in doubt: %w", ctx.Err())
+	}
+}
+
+// A removal is a call of removeScheduled that has finished its first search.
+type removal struct {
+	filter scheduleFilter
+	found  []record.Sequence
+	next   record.Sequence // start of the second search
+
+	done    chan struct{} // closed when removed and err are valid
+	removed []record.Sequence
+	err     error
+}
+
+// removeTogether carries out a removal and all that wait, so that they share their commits. It runs on the goroutine
+// of runDeliveries.
+func (sc *Scheduler) removeTogether(first *removal) {
+	group := sc.appendWaiting([]*removal{first})
+	var selected []record.Sequence
+	for _, r := range group {
+		added, _, err := sc.findScheduled(r.filter, r.next)
+		r.found = append(r.found, added...)
+		if err != nil {
+			r.found, r.err = nil, err
+		}
+		selected = append(selected, r.found...)
+	}
+	slices.Sort(selected)
+	selected = slices.Compact(selected)
+
+	var n int
+	var inDoubt record.Sequence
+	stored, err := sc.keepStored(selected)
+	if err == nil {
+		n, inDoubt, err = sc.removeSequences(stored)
+	}
+	assignResults(group, stored[:n], stored[n:], err)
+	for _, r := range group {
+		close(r.done)
+	}
+
+	if inDoubt != 0 {
+		sc.awaitRemoval(inDoubt)
+	}
+	if n > 0 || inDoubt != 0 { // a removed message may have blocked others
+		sc.postponed.retryAll()
+		sleep.Wake(sc.deliveries.wake)
+	}
+}
+
+// appendWaiting appends the removals that wait for the goroutine of runDeliveries.
+func (sc *Scheduler) appendWaiting(group []*removal) []*removal {
+	for {
+		select {
+		case r := <-sc.removals:
+			group = append(group, r)
+		default:
+			return group
+		}
+	}
+}
+
+// assignResults divides the removed messages among the removals that have found them. A message counts for the first of
+// them. A removal fails with err if it has found one of the remaining messages. Both lists are in ascending order.
+func assignResults(group []*removal, removed, remaining []record.Sequence, err error) {
+	counted := make([]bool, len(removed))
+	for _, r := range group {
+		for _, seq := range r.found {
+			if i, ok := slices.BinarySearch(removed, seq); ok && !counted[i] {
+				counted[i] = true
+				r.removed = append(r.removed, seq)
+			}
+			if _, ok := slices.BinarySearch(remaining, seq); ok {
+				r.err = err
+			}
+		}
 	}
 }
 
@@ -131,30 +193,22 @@ func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, 
 	return filter.reach().selects(s.Plan.To), nil
 }
 
-// removeMatches removes the scheduled messages that findScheduled returned, and any matches added
-// since that search. It returns their count and the sequence number of a message whose removal is
-// in doubt, or 0. It runs on the goroutine of runDeliveries.
-func (sc *Scheduler) removeMatches(
-	filter scheduleFilter, found []record.Sequence, next record.Sequence,
-) (removed int, inDoubt record.Sequence, err error) {
-	stillStored, err := sc.term.Store().Lookup(destination.Schedule, found)
+// keepStored returns those of the ascending sequence numbers that are in the index. It reuses their memory. After an error,
+// it returns all of them.
+func (sc *Scheduler) keepStored(seqs []record.Sequence) ([]record.Sequence, error) {
+	entries, err := sc.term.Store().Lookup(destination.Schedule, seqs)
 	if err != nil {
-		return 0, 0, err
+		return seqs, err
 	}
-	added, _, err := sc.findScheduled(filter, next)
-	if err != nil {
-		return 0, 0, err
+	stored := seqs[:0]
+	for _, e := range entries {
+		stored = append(stored, e.Sequence)
 	}
-	toRemove := found[:0] // reuses the memory of found
-	for _, e := range stillStored {
-		toRemove = append(toRemove, e.Sequence)
-	}
-	toRemove = append(toRemove, added...)
-	return sc.removeSequences(toRemove)
+	return stored, nil
 }
 
 // removeSequences removes scheduled messages in batches, and waits until each batch is applied. It stops at the
-// first failure. Its results are those of removeMatches.
+// first failure. It returns their count, and the sequence number of a message whose removal is in doubt, or 0.
 func (sc *Scheduler) removeSequences(list []record.Sequence) (removed int, inDoubt record.Sequence, err error) {
 	for part := range slices.Chunk(list, unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}

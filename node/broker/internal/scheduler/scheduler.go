@@ -6,7 +6,7 @@
 // The other sends the messages of the internal queue destination.Schedule. The send and the removal
 // share one batch, so each happens once, even across a failover. Requests to remove scheduled messages
 // run on the same goroutine, which continues only when the index reflects a change. No message is
-// therefore sent twice or after its removal.
+// therefore sent twice or after its removal. Requests that wait at the same time share their commits.
 //
 // A destination may change after a message was scheduled, and then reject it. The message goes to
 // the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
@@ -103,6 +103,7 @@ type Scheduler struct {
 	postponed            *postponements
 	polled               time.Time     // last search for ready postponements during a scan
 	stopped              chan struct{} // closed when runDeliveries returns
+	removals             chan *removal // unbuffered; lets a removal join one that is starting
 	catalog              liveCatalog
 
 	overdue struct {
@@ -121,6 +122,7 @@ func New(t *term.Term, router Router, queues Queues, expirer Expirer, cfg Config
 		cfg:        cfg,
 		postponed:  newPostponements(),
 		stopped:    make(chan struct{}),
+		removals:   make(chan *removal),
 		expiries:   newDeadlineScan(t, func(queue string) bool { return !isSchedule(queue) }),
 		deliveries: newDeadlineScan(t, isSchedule),
 	}
@@ -318,7 +320,7 @@ func (sc *Scheduler) expireMessages(list []index.Due, now time.Time) (stored, le
 	return leading, leading
 }
 
-// deliverNext runs a waiting request to remove scheduled messages. It then sends one batch of postponed
+// deliverNext runs the waiting requests to remove scheduled messages. It then sends one batch of postponed
 // messages, and one batch of messages that have become due. It reports whether more messages may be due and
 // whether this node is still the leader. Errors come from the index.
 func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
