@@ -65,6 +65,7 @@ var needs = map[string]auth.Role{
 	"POST /v1/queues/{queue}/resume":           auth.Operate,
 	"DELETE /v1/blocks/{id}":                   auth.Operate,
 	"DELETE /v1/clients/{id}":                  auth.Operate,
+	"POST /v1/schedule-sets/delete":            auth.Operate,
 	"DELETE /v1/schedules":                     auth.Operate,
 	"POST /v1/transfer":                        auth.Operate,
 	"POST /v1/faults/requested":                auth.Admin,

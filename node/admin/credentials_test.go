@@ -88,6 +88,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"WriteExport": func() error { return errorOf(c.WriteExport(ctx, q, nil, io.Discard, nil)) },
 
 		"PurgeSelection":      func() error { return errorOf(c.PurgeSelection(ctx, q, nil, nil)) },
+		"RemoveScheduleSet":   func() error { return errorOf(c.RemoveScheduleSet(ctx, adminapi.ScheduleSet{IDs: []string{q}})) },
 		"PurgeQueues":         func() error { return errorOf(c.PurgeQueues(ctx, adminapi.QueueSet{Queues: []string{q}}, nil)) },
 		"DeleteQueues":        func() error { return errorOf(c.DeleteQueues(ctx, adminapi.QueueSet{Queues: []string{q}}, nil)) },
 		"MarkFaultsRequested": func() error { return c.MarkFaultsRequested(ctx, time.Now()) },

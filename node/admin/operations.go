@@ -60,6 +60,9 @@ type Operator interface {
 	// RemoveSchedules deletes scheduled messages and returns their number. The filter is already
 	// validated.
 	RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (removed int, err error)
+	// RemoveScheduleSet deletes the scheduled messages that have one of the IDs. It returns their number for each
+	// ID that had any, also after an error.
+	RemoveScheduleSet(ctx context.Context, ids []string) (removed map[string]int, err error)
 	// Preview returns an Operator whose Purge, Move, DeleteQueue, Unsubscribe, ResolveTransaction and
 	// RemoveSchedules run their checks and change nothing.
 	Preview() Operator

@@ -59,6 +59,7 @@ var routesWithBody = []string{
 	"POST /v1/queues/{queue}/purge",
 	"POST /v1/recovery",
 	"POST /v1/recovery/preview",
+	"POST /v1/schedule-sets/delete",
 	"POST /v1/skip",
 	revokeRoute,
 }

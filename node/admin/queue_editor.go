@@ -104,16 +104,16 @@ func (e queueEditor) deleteWithMessages(ctx context.Context, preview Operator) (
 	return r, err
 }
 
-// A partLog writes the changes to one queue of a set to the node's log.
+// A partLog writes the changes to one item of a set to the node's log.
 type partLog struct {
 	server  *Server
 	request *http.Request
-	part    int // number of the queue in the request, starting at 1
+	part    int // number of the item in the request, starting at 1
 }
 
 // record logs the outcome of a change, unless l is nil.
-func (l *partLog) record(action, queue string, messages *uint64, err error) {
-	outcome := &auditWriter{detail: queue, messages: messages}
+func (l *partLog) record(action, item string, messages *uint64, err error) {
+	outcome := &auditWriter{detail: item, messages: messages}
 	if err != nil {
 		outcome.failure = err.Error()
 	}

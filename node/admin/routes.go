@@ -70,6 +70,7 @@ func (s *Server) routes() []route {
 		{"disconnect", "DELETE /v1/clients/{id}", auth.Operate, s.handleDisconnect},
 		{"unblock", "DELETE /v1/blocks/{id}", auth.Operate, s.handleUnblock},
 		{"unschedule", "DELETE /v1/schedules", auth.Operate, withQueue(s.handleRemoveSchedules)},
+		{"unschedule", "POST /v1/schedule-sets/delete", auth.Operate, s.handleDeleteScheduleSet},
 		{"commit", "POST /v1/transactions/{id}/commit", auth.Operate, s.resolveHandler(commitTransaction)},
 		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.resolveHandler(rollBackTransaction)},
 		{"transfer", "POST /v1/transfer", auth.Operate, s.handleTransfer},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"baton/node/adminapi"
 	"baton/node/auth"
@@ -54,6 +55,50 @@ func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request, q
 	removed, err := s.operatorFor(w, r).RemoveSchedules(r.Context(), filter)
 	auditCount(w, uint64(removed))
 	writeResult(w, adminapi.Deleted{Deleted: removed}, err)
+}
+
+// handleDeleteScheduleSet deletes scheduled messages by their IDs. The request gets one audit entry, so that a large set
+// does not displace all other entries. The node's log names each ID.
+func (s *Server) handleDeleteScheduleSet(w http.ResponseWriter, r *http.Request) {
+	var set adminapi.ScheduleSet
+	if !decodeBody(w, r, adminapi.MoveMax, &set) {
+		return
+	}
+	auditDetail(w, "ids="+truncateText(strings.Join(set.IDs, ","), auditedNamesMax))
+	if err := checkScheduleIDs(set.IDs); err != nil {
+		badRequest(w, "%v", err)
+		return
+	}
+	removed, err := s.cfg.Operator.RemoveScheduleSet(r.Context(), set.IDs)
+	result := adminapi.ScheduleSetResult{Missing: []string{}}
+	for i, id := range set.IDs {
+		result.Deleted += removed[id]
+		if removed[id] == 0 {
+			result.Missing = append(result.Missing, id)
+		}
+		log := partLog{server: s, request: r, part: i + 1}
+		log.record("unschedule", "id="+id, new(uint64(removed[id])), err)
+	}
+	auditCount(w, uint64(result.Deleted))
+	writeResult(w, result, err)
+}
+
+// checkScheduleIDs returns an error unless the IDs are valid for an [adminapi.ScheduleSet].
+func checkScheduleIDs(ids []string) error {
+	if len(ids) == 0 || len(ids) > adminapi.ScheduleSetMax {
+		return fmt.Errorf("the field ids must list 1 to %d IDs", adminapi.ScheduleSetMax)
+	}
+	seen := map[string]bool{}
+	for _, id := range ids {
+		switch {
+		case id == "":
+			return errors.New("the field ids has an empty ID")
+		case seen[id]:
+			return fmt.Errorf("ID %.200q is listed twice", id)
+		}
+		seen[id] = true
+	}
+	return nil
 }
 
 // queryMillis parses a query parameter in Unix milliseconds. It returns 0 if the parameter is

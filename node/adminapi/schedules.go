@@ -2,7 +2,9 @@ package adminapi
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -142,6 +144,34 @@ func (c *Client) RemoveSchedules(ctx context.Context, filter ScheduleFilter) (re
 // Deleted is the response to DELETE /v1/schedules.
 type Deleted struct {
 	Deleted int `json:"deleted"`
+}
+
+// ScheduleSetMax is the maximum number of IDs in a [ScheduleSet].
+const ScheduleSetMax = 1000
+
+// A ScheduleSet is the request to delete the scheduled messages that have one of several distinct IDs.
+type ScheduleSet struct {
+	IDs []string `json:"ids"`
+}
+
+// A ScheduleSetResult is the response to a [ScheduleSet].
+type ScheduleSetResult struct {
+	Deleted int      `json:"deleted"` // number of scheduled messages
+	Missing []string `json:"missing"` // the IDs that no scheduled message had, in the order of the request
+}
+
+// RemoveScheduleSet is like [Client.RemoveSchedules] for a set, whose JSON must not exceed [MoveMax]. It has no preview.
+// The error wraps [ErrUnsupported] if the leader's version has no such request.
+func (c *Client) RemoveScheduleSet(ctx context.Context, set ScheduleSet) (result ScheduleSetResult, err error) {
+	resp, err := c.sendJSON(ctx, http.MethodPost, "/v1/schedule-sets/delete", nil, set)
+	if err != nil {
+		return result, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponseSize)).Decode(&result); err != nil {
+		return result, fmt.Errorf("invalid response from node at %s: %w", c.Address, err)
+	}
+	return result, nil
 }
 
 // setString sets a query parameter, unless the value is empty.

@@ -45,7 +45,6 @@ func DeleteSchedules(find func(context.Context, Report) ([]adminapi.Schedule, er
 			return nil, errors.New("no scheduled message matches")
 		}
 		ids := mapped(schedules, func(s adminapi.Schedule) string { return s.ID })
-		filters := mapped(ids, func(id string) adminapi.ScheduleFilter { return adminapi.ScheduleFilter{ID: escape.ParseName(id)} })
 		text := examples(schedules, func(s adminapi.Schedule) string {
 			if s.Recurrence() == "-" {
 				return s.ID + " for " + s.Destination
@@ -58,7 +57,7 @@ func DeleteSchedules(find func(context.Context, Report) ([]adminapi.Schedule, er
 			Command: Command{name: "schedule delete", operands: []string{escape.ShellQuote(ids[0])}, more: len(ids) - 1},
 			Subject: subjectOf(ids),
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
-				_, list, err := sets.DeleteSchedules(ctx, admin, filters, report.countItems(len(filters), noun))
+				list, err := sets.DeleteScheduleIDs(ctx, admin, mapped(ids, escape.ParseName), report.countItems(len(ids), noun))
 				id := func(f adminapi.ScheduleFilter) string { return escape.Argument(f.ID) }
 				return tallyOf(list, noun, id).result(ctx, "deleted", err)
 			},

@@ -292,3 +292,7 @@ func (o Operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, er
 func (o Operator) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
 	return callBroker(o, waitForIndex, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }
+
+func (o Operator) RemoveScheduleSet(ctx context.Context, ids []string) (map[string]int, error) {
+	return callBroker(o, waitForIndex, func(a *broker.Admin) (map[string]int, error) { return a.RemoveScheduleSet(ctx, ids) })
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,13 +37,14 @@ func (l leader) RoundTrip(r *http.Request) (*http.Response, error) {
 	var body struct {
 		adminapi.Move
 		Queues []string
+		IDs    []string
 		Before json.RawMessage // has two formats
 	}
 	if r.Body != nil {
 		_ = json.NewDecoder(r.Body).Decode(&body) // an empty body selects all messages
 	}
 	w := httptest.NewRecorder()
-	for _, line := range l.respond(r, body.Queues, body.Move) {
+	for _, line := range l.respond(r, append(body.Queues, body.IDs...), body.Move) {
 		if err := json.NewEncoder(w).Encode(line); err != nil {
 			return nil, err
 		}
@@ -50,8 +52,8 @@ func (l leader) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// respond returns the lines of the response to a request.
-func (l leader) respond(r *http.Request, queues []string, m adminapi.Move) (lines []any) {
+// respond returns the lines of the response to a request. items holds the queues or the IDs of a set.
+func (l leader) respond(r *http.Request, items []string, m adminapi.Move) (lines []any) {
 	query := r.URL.Query()
 	record := func(format string, args ...any) {
 		if !query.Has("dry_run") {
@@ -63,10 +65,15 @@ func (l leader) respond(r *http.Request, queues []string, m adminapi.Move) (line
 	path := append(strings.Split(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"), "", "")
 	switch resource, name, verb := path[0], path[1], path[2]; {
 	case resource == "queue-sets":
-		for _, queue := range queues {
+		for _, queue := range items {
 			record("%s %s %v%s", name, queue, m.Refs, m.Text)
 			lines = append(lines, adminapi.QueueResult{Queue: queue, Progress: progress})
 		}
+	case resource == "schedule-sets":
+		for _, id := range items {
+			record("delete schedules?id=%s", url.QueryEscape(id))
+		}
+		lines = []any{adminapi.ScheduleSetResult{Deleted: len(items)}}
 	case resource == "queues" && name == "":
 		lines = []any{[]adminapi.Queue{{Name: "orders"}, {Name: "payments"}}}
 	case resource == "queues" && verb == "messages":

@@ -140,3 +140,9 @@ func (a *Admin) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFil
 	}
 	return a.features.Scheduler.Remove(ctx, selection)
 }
+
+// RemoveScheduleSet is like [Admin.RemoveSchedules] for the messages that have one of the IDs. It returns the number of
+// removed messages for each ID that had any, also after an error. It has no preview.
+func (a *Admin) RemoveScheduleSet(ctx context.Context, ids []string) (removed map[string]int, err error) {
+	return a.features.Scheduler.RemoveIDs(ctx, ids)
+}

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"hash/maphash"
+	"math"
 	"slices"
 	"strings"
 
@@ -250,7 +251,24 @@ func (c *catalog) find(filter Filter) (found []record.Sequence) {
 	idHash := hashID(filter.ID)
 	for first, page := range pages {
 		for _, e := range page {
-			if (filter.ID == "" || e.idHash == idHash) && selected[e.target] && filter.includesDue(e.due) {
+			if selected[e.target] && (filter.ID == "" || e.idHash == idHash) && filter.includesDue(e.due) {
+				found = append(found, first+record.Sequence(e.offset))
+			}
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// findIDs returns the messages that may have one of the IDs, in ascending order.
+func (c *catalog) findIDs(ids map[string]bool) (found []record.Sequence) {
+	var hashes [math.MaxUint16 + 1]bool
+	for id := range ids {
+		hashes[hashID(id)] = true
+	}
+	for first, page := range c.pages {
+		for _, e := range page {
+			if hashes[e.idHash] {
 				found = append(found, first+record.Sequence(e.offset))
 			}
 		}

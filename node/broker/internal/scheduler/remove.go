@@ -24,7 +24,32 @@ type Filter struct {
 
 type scheduleFilter struct {
 	Filter
-	by *access.Identity // client whose permissions apply; nil allows all
+	by  *access.Identity // client whose permissions apply; nil allows all
+	ids *idSet           // if not nil, a message must have one of these IDs
+}
+
+// An idSet selects scheduled messages by their IDs, and remembers the ID of each match.
+type idSet struct {
+	wanted  map[string]bool
+	matches map[record.Sequence]string
+}
+
+// hasID reports whether the filter selects messages by their IDs.
+func (f scheduleFilter) hasID() bool { return f.ID != "" || f.ids != nil }
+
+// RemoveIDs is like [Scheduler.Remove] for the messages that have one of the IDs. It returns the number of removed messages
+// for each ID that had any, also after an error.
+func (sc *Scheduler) RemoveIDs(ctx context.Context, ids []string) (removed map[string]int, err error) {
+	set := &idSet{wanted: map[string]bool{}, matches: map[record.Sequence]string{}}
+	for _, id := range ids {
+		set.wanted[id] = true
+	}
+	seqs, err := sc.removeScheduled(ctx, scheduleFilter{ids: set})
+	removed = map[string]int{}
+	for _, seq := range seqs {
+		removed[set.matches[seq]]++
+	}
+	return removed, err
 }
 
 // Remove removes the selected scheduled messages, waits until the removal is applied, and returns their
@@ -174,7 +199,7 @@ func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, 
 	if !filter.includesDue(e.Deadline) {
 		return false, nil
 	}
-	needsContent := filter.ID != "" || filter.Queue != "" || filter.by != nil
+	needsContent := filter.hasID() || filter.Queue != "" || filter.by != nil
 	if !needsContent {
 		return true, nil
 	}
@@ -185,6 +210,12 @@ func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, 
 	}
 	if filter.ID != "" && stored.Message.ID != filter.ID {
 		return false, nil
+	}
+	if filter.ids != nil {
+		if !filter.ids.wanted[stored.Message.ID] {
+			return false, nil
+		}
+		filter.ids.matches[e.Sequence] = stored.Message.ID
 	}
 	s := sc.newScheduled(&stored.Message)
 	if filter.by != nil && !s.removableBy(filter.by) {

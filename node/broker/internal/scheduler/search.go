@@ -84,7 +84,7 @@ func (sc *Scheduler) readScheduled(seq record.Sequence) (*record.Message, error)
 // findAll is like findScheduled from the first message. For a filter with an ID or a queue, it reads only the messages
 // that the catalog selects or lacks. Other filters need no catalog.
 func (sc *Scheduler) findAll(ctx context.Context, filter scheduleFilter) (found []record.Sequence, next record.Sequence, err error) {
-	if filter.ID == "" && filter.Queue == "" {
+	if !filter.hasID() && filter.Queue == "" {
 		return sc.findScheduled(filter, 0)
 	}
 	return sc.findInCatalog(ctx, filter)
@@ -97,10 +97,15 @@ func (sc *Scheduler) findInCatalog(ctx context.Context, filter scheduleFilter) (
 		return nil, 0, fmt.Errorf("cannot search the scheduled messages: %w", err)
 	}
 	sc.catalog.mu.Lock()
-	found, next = sc.catalog.find(filter.Filter), sc.catalog.next
+	if filter.ids != nil {
+		found = sc.catalog.findIDs(filter.ids.wanted)
+	} else {
+		found = sc.catalog.find(filter.Filter)
+	}
+	next = sc.catalog.next
 	complete := sc.catalog.isComplete()
 	sc.catalog.mu.Unlock()
-	if filter.ID != "" || filter.by != nil {
+	if filter.hasID() || filter.by != nil {
 		if found, err = sc.keepMatches(filter, found); err != nil {
 			return nil, 0, err
 		}
