@@ -31,13 +31,15 @@ type deadMessage struct {
 // queues if the policy keeps them. Copies of one message share their body there. removeDead returns
 // false if the leadership has ended.
 func (mv *Mover) removeDead(dead []deadMessage) bool {
-	p := &proposal.Proposal{}
+	sorted, positions := sortByPosition(dead)
+	messages := mv.term.Store().Prefetch(positions)
+	p := newRemoval(sorted)
 	now := mv.term.Now()        // with one time, the copies of a message get the same headers
 	var group message.CopyGroup // dead letters of one message that are not in p yet
 	var sources []*deadMessage
 	nameBytes := 0 // size of the queue names that the group adds to the batch
-	for _, m := range sortByPosition(dead) {
-		letter, ok := mv.readDead(m, now)
+	for i, m := range sorted {
+		letter, ok := mv.readDead(m, messages, i, now)
 		if !ok {
 			continue
 		}
@@ -56,7 +58,7 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 			if outcome.End == proposal.Deposed {
 				return false
 			}
-			p = &proposal.Proposal{}
+			p = newRemoval(sorted[i:])
 		}
 
 		// A discarded message needs only its removal. Any other message joins the group.
@@ -80,35 +82,51 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 	return outcome.End != proposal.Deposed
 }
 
+// newRemoval returns an empty proposal with capacity for the removal of dead messages, up to the size of one batch.
+func newRemoval(dead []*deadMessage) *proposal.Proposal {
+	const overheadBytes = 384 // estimate for the headers of a dead letter and for the removal
+	size := 0
+	for i := 0; i < len(dead) && size < proposal.BackgroundBytes; i++ {
+		size += dead[i].Size + overheadBytes
+	}
+	p := &proposal.Proposal{}
+	p.EnsureBatch(min(size, proposal.BackgroundBytes))
+	return p
+}
+
 // sortByPosition interleaves the messages of different queues in log order, which makes the
-// references to a shared body adjacent. The messages of one queue keep their order.
-func sortByPosition(dead []deadMessage) []*deadMessage {
+// references to a shared body adjacent. The messages of one queue keep their order. It also returns
+// the position of each message.
+func sortByPosition(dead []deadMessage) (sorted []*deadMessage, positions []record.Position) {
 	// The sorted slots give only the order of the queues. Each slot takes the next message of its queue.
 	type slot struct {
 		source   *Source
 		position record.Position
 	}
 	slots := make([]slot, len(dead))
-	byQueue := map[*Source][]*deadMessage{}
+	byQueue := map[*Source][]int{} // indexes in dead
 	for i := range dead {
 		x := &dead[i]
 		// Compaction can change the position, so read it under the queue's lock.
 		x.source.queue.View(func(*queue.Queue) { slots[i] = slot{x.source, x.Message.Position} })
-		byQueue[x.source] = append(byQueue[x.source], x)
+		byQueue[x.source] = append(byQueue[x.source], i)
 	}
-	slices.SortFunc(slots, func(x, y slot) int { return cmp.Compare(x.position, y.position) })
-	sorted := make([]*deadMessage, len(dead))
-	for i, s := range slots {
-		sorted[i] = byQueue[s.source][0]
+	order := slices.Clone(slots)
+	slices.SortFunc(order, func(x, y slot) int { return cmp.Compare(x.position, y.position) })
+	sorted = make([]*deadMessage, len(dead))
+	positions = make([]record.Position, len(dead))
+	for i, s := range order {
+		next := byQueue[s.source][0]
 		byQueue[s.source] = byQueue[s.source][1:]
+		sorted[i], positions[i] = &dead[next], slots[next].position
 	}
-	return sorted
+	return sorted, positions
 }
 
-// readDead reads a dead message and sets x.discarded and x.target. It returns the dead letter, unless
-// the message is discarded. ok is false if a late ack has already removed the message, or if
+// readDead reads a dead message, which has index i in messages, and sets x.discarded and x.target. It returns the
+// dead letter, unless the message is discarded. ok is false if a late ack has already removed the message, or if
 // readDead has parked an unfiltered copy. readDead reports an unreadable message through Queue.Stop.
-func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue, ok bool) {
+func (mv *Mover) readDead(x *deadMessage, messages *storage.Prefetcher, i int, now time.Time) (letter record.Enqueue, ok bool) {
 	source := x.source
 	var read queue.Read
 	exists := false
@@ -121,7 +139,7 @@ func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue,
 		return letter, true
 	}
 	level := destination.Level(source.name, read.Priority)
-	stored, gone, err := mv.term.Store().Read(level, read.Sequence, read.Position)
+	stored, gone, err := messages.Read(i, level, read.Sequence)
 	if err != nil {
 		source.queue.Stop(err)
 		return letter, false

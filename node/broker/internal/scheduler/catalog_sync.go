@@ -3,11 +3,13 @@ package scheduler
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/storage"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -140,21 +142,27 @@ func (sc *Scheduler) readCatalogItems(from, to record.Sequence) (items []catalog
 	if sc.term.Ended() {
 		return nil, from, brokererr.ErrClosed
 	}
-	store := sc.term.Store()
-	for e, err := range store.Scan(destination.Schedule, from, to, storage.PageSize) {
-		if err != nil {
-			return nil, from, fmt.Errorf("cannot read the scheduled messages: %w", err)
-		}
-		stored, gone, err := store.Read(destination.Schedule, e.Sequence, e.Position)
+	entries, err := sc.term.Store().Index().Scan(destination.Schedule, from, storage.PageSize)
+	if err != nil {
+		return nil, from, fmt.Errorf("cannot read the scheduled messages: %w", err)
+	}
+	entries = slices.DeleteFunc(entries, func(e index.Entry) bool { return e.Sequence >= to })
+	positions := make([]record.Position, len(entries))
+	for i, e := range entries {
+		positions[i] = e.Position
+	}
+	messages := sc.term.Store().Prefetch(positions)
+	for i, e := range entries {
+		stored, gone, err := messages.Read(i, destination.Schedule, e.Sequence)
 		if err != nil {
 			return nil, from, err
 		}
 		if !gone {
 			items = append(items, newCatalogItem(e.Sequence, &stored.Message))
 		}
-		if len(items) == storage.PageSize {
-			return items, e.Sequence + 1, nil
-		}
 	}
-	return items, to, nil
+	if len(entries) < storage.PageSize {
+		return items, to, nil
+	}
+	return items, entries[len(entries)-1].Sequence + 1, nil
 }

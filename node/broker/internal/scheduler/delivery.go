@@ -15,6 +15,7 @@ import (
 	"baton/node/broker/internal/message"
 	"baton/node/broker/internal/proposal"
 	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/storage"
 	"baton/node/broker/internal/term"
 	"baton/node/broker/limit"
 	"baton/node/broker/policy"
@@ -109,8 +110,9 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 	p := batch.Proposal()
 	isMainScan := only == nil
 	var last record.Sequence // sequence number of the last message that the batch removes
+	messages := sc.prefetch(list)
 	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
-		due := sc.readDue(list[n], now)
+		due := sc.readDue(list[n], messages, n, now)
 		if due == nil {
 			continue
 		}
@@ -212,10 +214,19 @@ type dueMessage struct {
 	err     error             // error from decoding the plan
 }
 
-// readDue reads a due message. It returns nil if the message is gone or unreadable. It reports a read error
-// through Term.Fail, and stores an error from decoding the plan in the result.
-func (sc *Scheduler) readDue(entry index.Due, now time.Time) *dueMessage {
-	e, gone, err := sc.term.Store().Read(destination.Schedule, entry.Sequence, entry.Position)
+// prefetch returns a reader for the listed messages.
+func (sc *Scheduler) prefetch(list []index.Due) *storage.Prefetcher {
+	positions := make([]record.Position, len(list))
+	for i := range list {
+		positions[i] = list[i].Position
+	}
+	return sc.term.Store().Prefetch(positions)
+}
+
+// readDue reads a due message, which has index i in messages. It returns nil if the message is gone or unreadable. It
+// reports a read error through Term.Fail, and stores an error from decoding the plan in the result.
+func (sc *Scheduler) readDue(entry index.Due, messages *storage.Prefetcher, i int, now time.Time) *dueMessage {
+	e, gone, err := messages.Read(i, destination.Schedule, entry.Sequence)
 	if err != nil {
 		sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
 		return nil

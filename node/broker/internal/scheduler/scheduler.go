@@ -296,9 +296,10 @@ func (sc *Scheduler) ForEach(after index.Due, f func(index.Due, Scheduled) bool)
 		if len(list) == 0 {
 			return nil
 		}
-		for _, d := range list {
+		messages := sc.prefetch(list)
+		for i, d := range list {
 			after = d
-			e, gone, err := sc.term.Store().Read(d.Queue, d.Sequence, d.Position)
+			e, gone, err := messages.Read(i, d.Queue, d.Sequence)
 			if err != nil {
 				return err
 			}
