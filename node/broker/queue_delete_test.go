@@ -225,3 +225,23 @@ func TestTopicWithDurableSubscriptionCannotBeDeleted(t *testing.T) {
 		require.Empty(t, b.Admin().Topics())
 	})
 }
+
+func TestDeletionPreviewRefusesAQueueWithAPreparedAck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		xa := attach(t, b)
+		xa.send(t, "q", "x")
+		xa.prepare(t, "tx", "q")
+		require.NoError(t, xa.sess.Close(false))
+		require.ErrorContains(t, b.Admin().Preview().DeleteQueue(t.Context(), "q"), "baton transaction list")
+
+		b.Close()
+		b = log.Broker(t)
+		require.ErrorContains(t, b.Admin().Preview().DeleteQueue(t.Context(), "q"), "baton transaction list", "after a failover")
+		require.NoError(t, b.Admin().DecidePrepared(t.Context(), b.Admin().Prepared()[0].ID, false))
+		synctest.Wait()
+		require.NoError(t, b.Admin().Preview().DeleteQueue(t.Context(), "q"))
+		require.ErrorIs(t, b.Admin().Preview().DeleteQueue(t.Context(), "other"), broker.ErrNoQueue)
+	})
+}

@@ -89,6 +89,7 @@ func (w *bulkOperation) addPage(ctx context.Context, page entryPage) error {
 	w.skipRemoved(page.missing...)
 	needsContent := w.move != nil || !w.selection.filter.matchesAll()
 	if !needsContent {
+		w.pending = slices.Grow(w.pending, len(page.entries))
 		for _, e := range page.entries {
 			w.pending = append(w.pending, candidate{removal: removal{ref: refOf(page.priority, e.Sequence)}, entry: e})
 		}
@@ -185,6 +186,7 @@ func (w *bulkOperation) addPending(ctx context.Context) (err error) {
 		return nil
 	}
 	w.withdrawPending()
+	w.removals = slices.Grow(w.removals, len(w.pending))
 	for i := range w.pending {
 		c := &w.pending[i]
 		if err != nil {
@@ -308,7 +310,7 @@ func (w *bulkOperation) isFull() bool {
 func (w *bulkOperation) startBatch() {
 	w.batch = &proposal.Proposal{}
 	w.started = w.admin.term.Now()
-	w.removals = make([]removal, 0, len(w.removals)) // the previous batch may still use its list
+	w.removals = nil // the previous batch may still use its list
 	w.unselected = 0
 	clear(w.reserved)
 }

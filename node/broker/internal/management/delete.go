@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
 	"baton/node/broker/internal/scheduler"
 	"baton/node/broker/internal/storage"
 	"baton/node/pkg/escape"
@@ -62,6 +63,14 @@ func shellArgument(name string) string { return escape.ShellQuote(escape.Name(na
 // a preview.
 func (a *Admin) checkPurgedDeletion(ctx context.Context, name string) error {
 	if err := a.checkNoConsumers(name); err != nil {
+		return err
+	}
+	anyInUse := false
+	if loaded := a.queues.Find(name); loaded != nil {
+		loaded.View(func(q *queue.Queue) { anyInUse = q.AnyInUse() })
+	}
+	if !anyInUse && !a.term.Ended() { // a purge would keep nothing, so only the existence of the queue matters
+		_, err := a.indexLevels(name)
 		return err
 	}
 	progress, err := a.Remove(ctx, name, nil, nil)

@@ -130,6 +130,18 @@ func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 	return m != nil && m.consumer != nil
 }
 
+// AnyInUse reports whether InUse is true for any message.
+func (q *Queue) AnyInUse() bool {
+	for _, l := range q.levels {
+		for _, m := range l.notWaiting {
+			if m.consumer != nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // HasUnsettled reports whether the removal of any message is in progress: it is delivered, held by
 // a transaction, or on its way to the dead-letter queue.
 func (q *Queue) HasUnsettled() bool { return q.deadCount > 0 || q.Summary().Unacked > 0 }
