@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -268,11 +269,14 @@ func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values
 	if err != nil || out == nil {
 		return err
 	}
-	if err := json.Unmarshal(b, out); err != nil {
+	if err := jsonv2.Unmarshal(b, out, responseFormat); err != nil {
 		return fmt.Errorf("invalid response from node at %s: %w", c.Address, err)
 	}
 	return nil
 }
+
+// responseFormat accepts what [json.Unmarshal] accepts, but omits its separate pass that validates the whole input.
+var responseFormat = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
 
 // call sends a request without a body, and returns the first maxResponseSize bytes of the response.
 func (c *Client) call(ctx context.Context, method, path string, q url.Values) ([]byte, error) {

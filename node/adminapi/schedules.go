@@ -40,6 +40,9 @@ type Schedule struct {
 
 // Recurrence describes the recurrence in a few words. It returns "-" for a single delivery.
 func (s Schedule) Recurrence() string {
+	if s.Cron == "" && s.Repeat == 0 {
+		return "-"
+	}
 	every := (time.Duration(s.Period) * time.Millisecond).String()
 	cron := strings.TrimSpace(fmt.Sprintf("%q %s", s.Cron, s.Zone))
 	switch {
@@ -49,10 +52,8 @@ func (s Schedule) Recurrence() string {
 		return "cron " + cron
 	case s.Repeat < 0: // unlimited
 		return "every " + every
-	case s.Repeat > 0:
-		return fmt.Sprintf("%d more, every %s", s.Repeat, every)
 	}
-	return "-"
+	return fmt.Sprintf("%d more, every %s", s.Repeat, every)
 }
 
 // SchedulePage is a page of scheduled messages, sorted by next delivery. Next is the cursor of the

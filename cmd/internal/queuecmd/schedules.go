@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -113,7 +114,7 @@ func printScheduleTable(
 				seen[line], reasons = true, append(reasons, line)
 			}
 		}
-		fmt.Fprintln(t, scheduleRow(s, admin.Now()))
+		t.Write(appendScheduleRow(t.AvailableBuffer(), &s, admin.Now()))
 		if t.Len() < partBytes {
 			return nil
 		}
@@ -155,22 +156,30 @@ func forEachSchedule(
 	return next != "", err
 }
 
-// scheduleRow formats one schedule as a table row. It quotes the message bodies.
-func scheduleRow(s adminapi.Schedule, now time.Time) string {
-	body := fmt.Sprintf("%q", s.Text)
-	isBinary := s.Binary != nil
-	if isBinary {
-		body = fmt.Sprintf("% x", s.Binary)
+// appendScheduleRow appends one schedule as a line of a table. It quotes the message body. It avoids package fmt for the
+// common case, because a list can have millions of rows.
+func appendScheduleRow(b []byte, s *adminapi.Schedule, now time.Time) []byte {
+	dueIn := "waiting"
+	if s.Waiting == "" {
+		dueIn = max(s.Next.Time().Sub(now), 0).Round(time.Second).String()
+	}
+	cells := [...]string{
+		s.ID, cmp.Or(destination.Display(s.Destination), "?"), formatMillis(s.Next), dueIn, s.Recurrence(),
+		strconv.FormatInt(s.Skipped, 10), strconv.Itoa(s.BodySize),
+	}
+	for _, cell := range cells {
+		b = append(b, escape.Text(cell)...)
+		b = append(b, '\t')
+	}
+	if isBinary := s.Binary != nil; isBinary {
+		b = fmt.Appendf(b, "% x", s.Binary)
+	} else {
+		b = strconv.AppendQuote(b, s.Text)
 	}
 	if s.Truncated {
-		body += " ..."
+		b = append(b, " ..."...)
 	}
-	dueIn := max(s.Next.Time().Sub(now), 0).Round(time.Second).String()
-	if s.Waiting != "" {
-		dueIn = "waiting"
-	}
-	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s", s.ID, cmp.Or(destination.Display(s.Destination), "?"), formatMillis(s.Next),
-		dueIn, s.Recurrence(), s.Skipped, s.BodySize, body)
+	return append(b, '\n')
 }
 
 func scheduleDeleteCommand() *cobra.Command {

@@ -3,6 +3,7 @@ package deliverytime
 import (
 	"cmp"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -254,10 +255,13 @@ func (p *Plan) Encode() string {
 	return string(b)
 }
 
+// storedFormat accepts what [json.Unmarshal] accepts, but omits its separate pass that validates the whole input.
+var storedFormat = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+
 // Decode parses the output of Encode.
 func Decode(text string) (Plan, error) {
 	var p Plan
-	if err := json.Unmarshal([]byte(text), &p); err != nil {
+	if err := jsonv2.Unmarshal([]byte(text), &p, storedFormat); err != nil {
 		return p, fmt.Errorf("cannot decode the schedule: %w", err)
 	}
 	return p, nil

@@ -30,15 +30,19 @@ func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 func (t *Table) Flush() error {
 	var rows [][]string
 	for l := range strings.Lines(t.String()) {
-		escaped := escape.Lines(strings.TrimSuffix(l, "\n"))
-		rows = append(rows, strings.Split(escaped, "\t"))
+		row := strings.Split(strings.TrimSuffix(l, "\n"), "\t")
+		for i, cell := range row {
+			row[i] = escape.Text(cell)
+		}
+		rows = append(rows, row)
 	}
 	t.Reset()
 	if t.Fit != nil {
 		rows = t.Fit(rows)
 	}
 	widths := ColumnWidths(rows)
-	var out bytes.Buffer
+	out := &t.Buffer // reuses the memory of the rows
+	defer t.Reset()
 	for _, row := range rows {
 		for i, cell := range row {
 			out.WriteString(cell)

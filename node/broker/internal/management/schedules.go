@@ -30,7 +30,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			return page, err
 		}
 	}
-	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
+	page.Schedules = make([]adminapi.Schedule, 0, min(o.Limit, adminapi.BrowseLimitMax)) // an empty page is [] in JSON
 	last := after
 	pageBytes := 0
 	deadline := a.term.Now().Add(pageTime)
