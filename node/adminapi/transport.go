@@ -64,12 +64,16 @@ func NewHTTPClient(cfg HTTPConfig) *http.Client {
 	return &http.Client{
 		Transport: &authTransport{cfg, &http.Transport{
 			DialContext:         dialWithTimeout,
-			MaxIdleConnsPerHost: 4,
+			MaxIdleConnsPerHost: ParallelRequests,
 			IdleConnTimeout:     time.Minute,
 		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
+
+// ParallelRequests is the number of concurrent requests to one node for which a result of [NewHTTPClient] reuses its
+// connections.
+const ParallelRequests = 16
 
 const dialTimeout = 5 * time.Second // includes the TLS handshake
 

@@ -43,27 +43,59 @@ func (list Outcomes[T]) Items(states ...State) (items []T) {
 // each calls do for one item at a time. It continues after an item that is gone or in use. Any other error ends the action,
 // and is returned.
 func each[T any](ctx context.Context, items []T, report func(adminapi.SetProgress), do func(T) error) (list Outcomes[T], ended error) {
-	for _, item := range items {
-		ended = cmp.Or(ended, context.Cause(ctx))
-		if ended != nil {
-			list = append(list, Outcome[T]{item, NotAttempted, ended})
-			continue
+	return eachInParallel(ctx, items, 1, report, do)
+}
+
+// itemsPerCall is the number of completed items after which eachInParallel allows one more concurrent call. A failure
+// therefore leaves only a small part of any set in doubt.
+const itemsPerCall = 8
+
+// eachInParallel is like each, but runs up to limit calls at a time, so that their commits share a flush. It starts the
+// calls in the order of the items, and waits for all that it has started.
+func eachInParallel[T any](
+	ctx context.Context, items []T, limit int, report func(adminapi.SetProgress), do func(T) error,
+) (list Outcomes[T], ended error) {
+	list = make(Outcomes[T], len(items))
+	endings := make(chan error, limit) // one for each completed call
+	started, completed := 0, 0
+	for {
+		for started < len(items) && started-completed < min(1+completed/itemsPerCall, limit) {
+			ended = cmp.Or(ended, context.Cause(ctx))
+			if ended != nil {
+				break
+			}
+			o := &list[started]
+			o.Item = items[started]
+			go func() { endings <- o.record(do(o.Item)) }()
+			started++
 		}
-		o := Outcome[T]{Item: item, State: Failed, Err: do(item)}
-		switch code := adminapi.CodeOf(o.Err); {
-		case o.Err == nil:
-			o.State = Done
-		case code == adminapi.CodeNotFound, code == adminapi.CodeNoQueue:
-			o.State = Gone
-		case IsInDoubt(o.Err), code == "": // an error without a code comes from an unreadable response
-			o.State, ended = InDoubt, o.Err
-		case code != adminapi.CodeInUse:
-			ended = o.Err
+		if completed == started {
+			break
 		}
-		list = append(list, o)
+		ended = cmp.Or(ended, <-endings)
+		completed++
 		if report != nil {
-			report(adminapi.SetProgress{Items: len(list)})
+			report(adminapi.SetProgress{Items: completed})
 		}
 	}
+	for i := started; i < len(items); i++ {
+		list[i] = Outcome[T]{items[i], NotAttempted, ended}
+	}
 	return list, ended
+}
+
+// record sets the outcome from the error of its request. It returns that error if it ends the action.
+func (o *Outcome[T]) record(err error) (ended error) {
+	o.State, o.Err = Failed, err
+	switch code := adminapi.CodeOf(err); {
+	case err == nil:
+		o.State = Done
+	case code == adminapi.CodeNotFound, code == adminapi.CodeNoQueue:
+		o.State = Gone
+	case IsInDoubt(err), code == "": // an error without a code comes from an unreadable response
+		o.State, ended = InDoubt, err
+	case code != adminapi.CodeInUse:
+		ended = err
+	}
+	return ended
 }

@@ -27,7 +27,8 @@ func FindQueues(ctx context.Context, admin *adminapi.Client, pattern string) (na
 func SetPaused(
 	ctx context.Context, admin *adminapi.Client, queues []string, paused bool, report func(adminapi.SetProgress),
 ) (Outcomes[string], error) {
-	return each(ctx, queues, report, func(queue string) error { return admin.PauseQueue(ctx, queue, paused) })
+	pause := func(queue string) error { return admin.PauseQueue(ctx, queue, paused) }
+	return eachInParallel(ctx, queues, adminapi.ParallelRequests, report, pause)
 }
 
 // An Action is what a [Job] does to each of its queues.

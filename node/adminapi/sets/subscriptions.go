@@ -14,7 +14,8 @@ type SubscriptionName struct{ ClientID, Name string }
 func Unsubscribe(
 	ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report func(adminapi.SetProgress),
 ) (Outcomes[SubscriptionName], error) {
-	return each(ctx, names, report, func(s SubscriptionName) error { return admin.Unsubscribe(ctx, s.ClientID, s.Name) })
+	unsubscribe := func(s SubscriptionName) error { return admin.Unsubscribe(ctx, s.ClientID, s.Name) }
+	return eachInParallel(ctx, names, adminapi.ParallelRequests, report, unsubscribe)
 }
 
 // PreviewUnsubscribe returns the outcomes that [Unsubscribe] would have, and the number of messages in each subscription that
