@@ -29,6 +29,12 @@ func (s slowReads) Enqueued(at record.Position) (record.Enqueue, error) {
 	return s.Messages.Enqueued(at)
 }
 
+func (s slowReads) ReadAhead(at []record.Position) []record.Enqueue {
+	list := s.Messages.ReadAhead(at)
+	batontest.AdvanceClock(time.Duration(len(list)) * time.Millisecond)
+	return list
+}
+
 func TestMassExpiryDoesNotDelayScheduledMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()

@@ -77,7 +77,8 @@ func TestRemoveScheduleSet(t *testing.T) {
 		ids := []string{"unknown"}
 		for i := range queues {
 			queues[i] = "q"
-			if id := fmt.Sprint("m", i); i%2 == 1 {
+			if i%2 == 1 {
+				id := fmt.Sprint("m", i)
 				ids = append(ids, id)
 				want[id] = 1
 			}
