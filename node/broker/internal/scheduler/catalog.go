@@ -21,7 +21,8 @@ const (
 	targetBytes = 152
 	linkBytes   = 10 // one element of target.pages
 
-	pageLength = 1024 // sequence numbers per page
+	// pageLength is the number of sequence numbers per page. A search for one queue reads up to a page for each of its messages.
+	pageLength = 128
 )
 
 // A catalog holds the destinations, the due time and a hash of the ID of scheduled messages, which only the log has
