@@ -66,11 +66,9 @@ func (r setRun) timeQueueSets(n int) {
 	r.step("send", func(b *testing.B) { r.send(b, n*messagesPerQueue, queue, nil) })
 	r.action("pause", withoutPreview(operation.SetPaused(queues, true)), "paused %d queues", n)
 	r.action("resume", withoutPreview(operation.SetPaused(queues, false)), "resumed %d queues", n)
-	r.action("move", operation.Move(operation.Messages{Queues: queues}, "all"), "moved %d messages", n*messagesPerQueue)
 	r.action("delete", operation.DeleteQueues(queues), "deleted %d queues", n)
 }
 
-// timeMessageSets needs n messages in the queue "all".
 func (r setRun) timeMessageSets(n int) {
 	create := func(queue string, fill func(io.Writer) error) (string, error) {
 		base := filepath.Join(r.b.TempDir(), queue)
@@ -87,6 +85,8 @@ func (r setRun) timeMessageSets(n int) {
 		err = sender.Load(ctx, messages)
 		return sender.Sent(), err
 	}
+	r.send(r.b, n, func(int) string { return "/queue/new" }, nil)
+	r.action("move", operation.Move(operation.Messages{Queues: []string{"new"}}, "all"), "moved %d messages", n)
 	all := operation.Messages{Queues: []string{"all"}}
 	saved := r.action("save", withoutPreview(operation.Export(all, create)), "%d messages", n).Saved
 	r.action("load", operation.Load(saved, load), "loaded %d messages", n)
