@@ -30,7 +30,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			return page, err
 		}
 	}
-	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
+	page.Schedules = make([]adminapi.Schedule, 0, min(o.Limit, adminapi.BrowseLimitMax)) // an empty page is [] in JSON
 	last := after
 	pageBytes := 0
 	deadline := a.term.Now().Add(pageTime)
@@ -139,4 +139,10 @@ func (a *Admin) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFil
 		return a.features.Scheduler.Count(selection)
 	}
 	return a.features.Scheduler.Remove(ctx, selection)
+}
+
+// RemoveScheduleSet is like [Admin.RemoveSchedules] for the messages that have one of the IDs. It returns the number of
+// removed messages for each ID that had any, also after an error. It has no preview.
+func (a *Admin) RemoveScheduleSet(ctx context.Context, ids []string) (removed map[string]int, err error) {
+	return a.features.Scheduler.RemoveIDs(ctx, ids)
 }
