@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -91,4 +92,35 @@ func TestRequestOfARemovalHasItsWholeScope(t *testing.T) {
 	requireRequest(`/v1/queue-sets/delete {"queues":["q"],"before":[{"end":["4-1"]}]}`, err)
 	requireRequest("/v1/transactions/x/rollback ", c.ResolveTransaction(ctx, "x", false))
 	requireRequest("/v1/subscriptions/~../a%2Fb ", c.Unsubscribe(ctx, "..", "a/b"))
+}
+
+func TestUnfinishedRemovalIsNoSuccess(t *testing.T) {
+	var requests atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) > 2 {
+			w.WriteHeader(http.StatusConflict)
+			io.WriteString(w, `{"code":"not_leader","message":"deposed"}`)
+			return
+		}
+		for i := range adminapi.QueueSetMax {
+			fmt.Fprintf(w, `{"queue":"%d","done":1}`+"\n", i)
+		}
+	}))
+	defer server.Close()
+	c := &adminapi.Client{Address: server.Listener.Addr().String()}
+	_, err := c.Purge(t.Context(), "q", nil)
+	require.Equal(t, adminapi.CodeInDoubt, adminapi.CodeOf(err))
+
+	var set adminapi.QueueSet
+	for i := range adminapi.QueueSetMax + 1 {
+		set.Queues = append(set.Queues, fmt.Sprint(i))
+	}
+	results, err := c.DeleteQueues(t.Context(), set, nil)
+	require.Equal(t, adminapi.CodeNotLeader, adminapi.CodeOf(err))
+	require.Equal(t, []adminapi.QueueResult{{Queue: "499", Done: 1}, adminapi.NotAttempted("500")}, results[adminapi.QueueSetMax-1:])
+}
+
+func TestClientIDWidensABlockToAllHosts(t *testing.T) {
+	require.Equal(t, adminapi.BlockScope{ClientID: "c", Login: "l"}, adminapi.NewBlockScope("c", "l", "n", "h"))
+	require.Equal(t, adminapi.BlockScope{Login: "l", Name: "n", Host: "h"}, adminapi.NewBlockScope("", "l", "n", "h"))
 }

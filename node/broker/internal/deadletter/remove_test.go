@@ -2,6 +2,7 @@ package deadletter_test
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,29 +44,62 @@ func (q refusingQueues) AddNew(p *proposal.Proposal, copies *message.CopyGroup) 
 	return q.AddMoved(p, copies, nil)
 }
 
-// A moverTest has a mover for the queue q.
+func (refusingQueues) NewFilter(string) deadletter.Filter { return bodyFilter{} }
+
+// A lockedQueue lets a test change a queue while the mover polls it.
+type lockedQueue struct {
+	storedQueue
+	mu sync.Mutex
+}
+
+func (l *lockedQueue) View(f func(*queue.Queue)) { l.Update(f) }
+
+func (l *lockedQueue) Update(f func(*queue.Queue)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f(l.q)
+}
+
+const queueName = "q.failed"
+
+// A moverTest has a mover for one queue.
 type moverTest struct {
 	*deadletter.Mover
 	log      *brokertest.Log
 	policy   *policy.Policy
 	queue    *queue.Queue
+	locked   *lockedQueue
 	source   *deadletter.Source
 	memory   *budget.Budget
 	refusals chan error
 }
 
-func runMoverTest(t *testing.T, name string, test func(*testing.T, *moverTest)) {
+// runMoverTest runs a test in a synctest bubble. The optional rule applies to all queues in Config.Policies.
+func runMoverTest(t *testing.T, name string, test func(*testing.T, *moverTest), rule ...func(*policy.Policy)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			m := &moverTest{log: brokertest.NewLog(), policy: new(policy.Default()), memory: budget.New("test", 1<<20), refusals: make(chan error, 1)}
+			m := &moverTest{
+				log:      brokertest.NewLog(),
+				policy:   new(policy.Default()),
+				memory:   budget.New("test", 1<<20),
+				refusals: make(chan error, 1),
+			}
+			var policies policy.Table
+			for _, change := range rule {
+				policies = brokertest.Policies(change)
+			}
 			tm := m.log.Term(t)
-			m.queue = queue.New(queue.Config{Name: "q", Policy: m.policy, Window: 16, Cache: budget.New("test", 0)})
-			m.source = deadletter.NewSource(storedQueue{m.queue}, "q", m.policy)
+			m.queue = queue.New(queue.Config{Name: queueName, Policy: m.policy, Window: 16, Cache: m.memory, CacheMax: 1 << 10})
+			m.locked = &lockedQueue{q: m.queue}
+			m.source = deadletter.NewSource(m.locked, queueName, m.policy)
 			m.Mover = deadletter.NewMover(tm, deadletter.Config{
-				DropLog: logsummary.New("destination", func(...any) {}),
-				Memory:  m.memory,
-				OnLoss:  func(string, string, queue.Cause) {},
+				Policies: policies,
+				DropLog:  logsummary.New("destination", func(...any) {}),
+				Memory:   m.memory,
+				OnLoss:   func(string, string, queue.Cause) {},
 			}, refusingQueues{queues{m.source}, m.refusals})
+			tm.Go(m.Run)
+			tm.Go(m.RunParked)
 			tm.Go(m.RunTemporary)
 			test(t, m)
 		})
@@ -75,7 +109,7 @@ func runMoverTest(t *testing.T, name string, test func(*testing.T, *moverTest)) 
 // storeExpired stores an expired message, and returns its entry.
 func (m *moverTest) storeExpired(t *testing.T, content record.Message) []index.Due {
 	content.Priority, content.Deadline = 4, 1
-	m.log.Enqueue("q", content)
+	m.log.Enqueue(queueName, content)
 	m.queue.Load(4, 1, 2, false)
 	due, err := m.log.DueBefore(2, index.Due{}, 1, func(string) bool { return true })
 	require.NoError(t, err)
@@ -93,12 +127,12 @@ func TestExpiredMessageIsDiscardedOnlyByPolicy(t *testing.T) {
 		"dead letter in another queue":    {policy.DeadLetter{Queue: "DLQ", Expired: true}, letter, 1},
 		"non-persistent":                  {policy.DeadLetter{Queue: "DLQ", Expired: true}, record.Message{NonPersistent: true}, 0},
 		"policy without expired messages": {policy.DeadLetter{Queue: "DLQ"}, record.Message{}, 0},
-		"in its own dead-letter queue":    {policy.DeadLetter{Queue: "q", Expired: true}, record.Message{}, 0},
+		"in its own dead-letter queue":    {policy.DeadLetter{Queue: queueName, Expired: true}, record.Message{}, 0},
 	} {
 		runMoverTest(t, name, func(t *testing.T, m *moverTest) {
 			m.policy.DeadLetter = test.policy
 			require.True(t, m.Expire(m.storeExpired(t, test.message), time.Now()))
-			require.Equal(t, []int{0, test.letters}, []int{m.log.Depth("q"), m.log.Depth("DLQ")})
+			require.Equal(t, []int{0, test.letters}, []int{m.log.Depth(queueName), m.log.Depth("DLQ")})
 			require.Equal(t, deadletter.Totals{Expired: 1, Discarded: uint64(1 - test.letters)}, m.source.Totals())
 		})
 	}
@@ -117,7 +151,7 @@ func TestMessageStaysUnlessItsDeadLetterIsStored(t *testing.T) {
 			due := m.storeExpired(t, record.Message{})
 			test.fail(m)
 			require.True(t, m.Expire(due, time.Now()))
-			require.Equal(t, []int{1, 0}, []int{m.log.Depth("q"), m.log.Depth("DLQ")})
+			require.Equal(t, []int{1, 0}, []int{m.log.Depth(queueName), m.log.Depth("DLQ")})
 			require.Equal(t, []int{test.parked, test.retried}, []int{len(m.queue.Parked()), len(m.queue.TakeDead(9))})
 			require.Zero(t, m.source.Totals())
 		})
