@@ -194,3 +194,21 @@ func TestClientCannotDeleteSeveralQueuesAtOnce(t *testing.T) {
 		s.requireState(t, 1, 0, 0)
 	})
 }
+
+func TestOperatorCannotDecideAnAmbiguousTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		for _, user := range []string{"ann", "bob"} {
+			c := attach(t, b)
+			c.sess.Identity.SetUser(user, "", nil)
+			c.send(t, user, "x")
+			c.prepare(t, "tx", user)
+		}
+		require.ErrorContains(t, b.Admin().DecidePrepared(t.Context(), "tx", true), "several users")
+		require.ErrorIs(t, b.Admin().DecidePrepared(t.Context(), "other", true), broker.ErrTransaction)
+		for _, prepared := range b.Admin().Prepared() {
+			require.NoError(t, b.Admin().DecidePrepared(t.Context(), prepared.ID, prepared.Login == "ann"))
+		}
+		require.Equal(t, map[string]uint64{"bob": 1, "out": 1}, depths(b))
+	})
+}
