@@ -71,7 +71,9 @@ func (o recordingOperator) Preview() admin.Operator {
 	return o
 }
 
-func (o recordingOperator) Purge(_ context.Context, queue string, s *adminapi.Selection, _ func(adminapi.Progress)) (adminapi.Progress, error) {
+func (o recordingOperator) Purge(
+	_ context.Context, queue string, s *adminapi.Selection, _ func(adminapi.Progress),
+) (adminapi.Progress, error) {
 	if err := o.record("purge", queue, s); err != nil {
 		return adminapi.Progress{}, err
 	}

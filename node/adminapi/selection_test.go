@@ -15,7 +15,9 @@ import (
 
 func TestSelectionNeedsAWellFormedCondition(t *testing.T) {
 	end := []string{"4-1"}
-	for _, s := range []*adminapi.Selection{nil, {Refs: end}, {Text: "a"}, {Group: "0123abcd"}, {Origin: "q", Before: end}, {All: true, Before: end}} {
+	for _, s := range []*adminapi.Selection{
+		nil, {Refs: end}, {Text: "a"}, {Group: "0123abcd"}, {Origin: "q", Before: end}, {All: true, Before: end},
+	} {
 		require.NoError(t, s.Check(), s)
 	}
 	for _, s := range []*adminapi.Selection{
@@ -31,7 +33,8 @@ func TestMoveAndBoundKeepTheirSelection(t *testing.T) {
 	end := []string{"4-9@1"}
 	require.Nil(t, adminapi.NewSelection(nil, adminapi.Filter{}))
 	require.Nil(t, adminapi.NewMove("to", nil).Selection())
-	require.Equal(t, &adminapi.Selection{All: true, Before: end}, adminapi.NewMove("to", (*adminapi.Selection)(nil).WithBefore(end)).Selection())
+	bounded := (*adminapi.Selection)(nil).WithBefore(end)
+	require.Equal(t, &adminapi.Selection{All: true, Before: end}, adminapi.NewMove("to", bounded).Selection())
 	for _, want := range []adminapi.Selection{{Refs: []string{"4-1"}}, {Refs: []string{}}, {Text: "a"}} {
 		s := adminapi.NewSelection(want.Refs, want.Filter)
 		require.Equal(t, &want, adminapi.NewMove("to", s).Selection())

@@ -86,7 +86,8 @@ func TestPlanChangesOnlyWhatItsPreviewHasShown(t *testing.T) {
 		{"queue":"empty","end":["4-2@1"]}
 		{"queue":"full","done":2,"end":["4-3@2"],"schedules_deleted":5}
 		{"queue":"held","kept":1,"end":["4-4@3"]}`
-	const changed, bounds = `{"queue":"full","done":2} {"queue":"held","done":1}`, `{"end":["4-3@2"],"schedules_deleted":5},{"end":["4-4@3"]}`
+	const changed = `{"queue":"full","done":2} {"queue":"held","done":1}`
+	const bounds = `{"end":["4-3@2"],"schedules_deleted":5},{"end":["4-4@3"]}`
 	for _, test := range []struct {
 		action            sets.Action
 		response, request string
@@ -98,14 +99,18 @@ func TestPlanChangesOnlyWhatItsPreviewHasShown(t *testing.T) {
 		},
 	} {
 		leader := script(t, preview, test.response)
-		plan, err := sets.Job{Action: test.action, Queues: []string{"busy", "empty", "full", "held"}}.Preview(t.Context(), leader.Client, nil)
+		job := sets.Job{Action: test.action, Queues: []string{"busy", "empty", "full", "held"}}
+		plan, err := job.Preview(t.Context(), leader.Client, nil)
 		require.NoError(t, err)
 		require.Contains(t, leader.received()[0], "?dry_run=true")
 		results, err := plan.Run(t.Context(), leader.Client, nil)
 		require.NoError(t, err)
 		require.Equal(t, []string{test.request}, leader.received()[1:])
 		require.Equal(t, sets.Results{
-			{Queue: "busy", Error: plan.Results[0].Error}, {Queue: "empty", Finished: true}, {Queue: "full", Done: 2}, {Queue: "held", Done: 1},
+			{Queue: "busy", Error: plan.Results[0].Error},
+			{Queue: "empty", Finished: true},
+			{Queue: "full", Done: 2},
+			{Queue: "held", Done: 1},
 		}, results)
 		require.Equal(t, 1, results.Failed())
 		require.False(t, results.InDoubt())
@@ -113,7 +118,8 @@ func TestPlanChangesOnlyWhatItsPreviewHasShown(t *testing.T) {
 }
 
 func TestPlanOfAMoveKeepsItsFilterAndBound(t *testing.T) {
-	leader := script(t, `{"done":1,"finished":true,"first_refs":["4-1"],"end":["4-3@2"]}`, `{"messages":[{"ref":"4-1"}]}`, `{"finished":true}`)
+	leader := script(t, `{"done":1,"finished":true,"first_refs":["4-1"],"end":["4-3@2"]}`,
+		`{"messages":[{"ref":"4-1"}]}`, `{"finished":true}`)
 	plan, err := sets.Job{Action: sets.Move, Queues: []string{"a"}, Text: "x", To: "b"}.Preview(t.Context(), leader.Client, nil)
 	require.NoError(t, err)
 	require.Equal(t, []sets.Match{{Queue: "a", Ref: "4-1"}}, plan.Matches)
@@ -211,12 +217,16 @@ func TestDeleteSchedulesSendsEachFilter(t *testing.T) {
 	require.Equal(t, 3, deleted)
 	require.Equal(t, filters[1:2], list.Items(sets.Gone))
 	require.Equal(t, []string{
-		"DELETE /v1/schedules?id=a", "DELETE /v1/schedules?id=gone", "DELETE /v1/schedules?from=5&queue=q&until=6", "DELETE /v1/schedules?all=true",
+		"DELETE /v1/schedules?id=a",
+		"DELETE /v1/schedules?id=gone",
+		"DELETE /v1/schedules?from=5&queue=q&until=6",
+		"DELETE /v1/schedules?all=true",
 	}, leader.received())
 }
 
 func TestPreviewUnsubscribeCountsOnlyWhatItWouldDelete(t *testing.T) {
-	const all = `[{"client_id":"c","name":"idle","depth":1},{"client_id":"c","name":"busy","depth":2},{"client_id":"d","name":"idle","depth":3}]`
+	const all = `[{"client_id":"c","name":"idle","depth":1},{"client_id":"c","name":"busy","depth":2},
+		{"client_id":"d","name":"idle","depth":3}]`
 	names := []sets.SubscriptionName{{ClientID: "c", Name: "idle"}, {ClientID: "c", Name: "busy"}}
 	leader := script(t, "{}", adminapi.CodeInUse, all)
 	_, depths, err := sets.PreviewUnsubscribe(t.Context(), leader.Client, names, nil)

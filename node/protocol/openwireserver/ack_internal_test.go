@@ -73,8 +73,9 @@ func TestWhichCountsFailATransaction(t *testing.T) {
 // A suppressed delivery returns to its queue. Any other poison acknowledgement dead-letters the message.
 func TestWhichAcksReportASuppressedDelivery(t *testing.T) {
 	for cause, want := range map[string]bool{"Suppressing duplicate delivery on": true, "Duplicate delivery to x": true, "failed": false} {
-		require.Equal(t, want, isSuppressed(&openwire.MessageAck{AckType: ackPoison, PoisonCause: openwire.Throwable{Message: cause}}), cause)
-		require.False(t, isSuppressed(&openwire.MessageAck{AckType: ackStandard, PoisonCause: openwire.Throwable{Message: cause}}), cause)
+		exception := openwire.Throwable{Message: cause}
+		require.Equal(t, want, isSuppressed(&openwire.MessageAck{AckType: ackPoison, PoisonCause: exception}), cause)
+		require.False(t, isSuppressed(&openwire.MessageAck{AckType: ackStandard, PoisonCause: exception}), cause)
 	}
 	require.True(t, isTransactionDuplicate(rangeAck(ackDelivered, 0, 1, localTransaction)))
 	require.False(t, isTransactionDuplicate(rangeAck(ackDelivered, 1, 1, localTransaction)))

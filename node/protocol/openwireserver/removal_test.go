@@ -74,6 +74,70 @@ func TestOnlyACommitRemovesATransactedMessage(t *testing.T) {
 	}
 }
 
+func TestRejectionInATransactionKeepsADeadLetter(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, nil)
+		c.send(queue("q"), "x")
+		co := c.consume(queue("q"), nil)
+		d := co.want("x")[0]
+		id := openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 1}
+		c.mustRequest(&openwire.TransactionInfo{TransactionID: id})
+		co.ack(poison, nil, d, func(a *openwire.MessageAck) { a.TransactionID = id })
+		finish(c, id, onePhase)
+		synctest.Wait()
+		require.Equal(t, []int{0, 1}, []int{log.Depth("q"), log.Depth("DLQ")})
+	})
+}
+
+// A failover client that holds stale copies must reconnect. Otherwise it would discard the new deliveries with them.
+func TestWhichUnmatchedAcksCloseTheSocket(t *testing.T) {
+	const suppressed = "Suppressing duplicate delivery"
+	for name, test := range map[string]struct {
+		failover, reconnected bool
+		kind                  int8
+		cause                 string
+		transactions          [2]int64 // of the two acknowledgements; 0 for none
+		closes                bool
+	}{
+		"retried transaction":      {true, true, standard, "", [2]int64{1, 2}, true},
+		"repeated in transaction":  {true, true, standard, "", [2]int64{1, 1}, false},
+		"no transaction":           {true, true, standard, "", [2]int64{1, 0}, false},
+		"no failover":              {false, false, standard, "", [2]int64{1, 2}, false},
+		"rejected":                 {true, true, poison, "", [2]int64{}, true},
+		"rejected on first socket": {true, false, poison, "", [2]int64{}, false},
+		"suppressed":               {true, true, poison, suppressed, [2]int64{}, false},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, func(info *openwire.ConnectionInfo) {
+				info.FaultTolerant, info.FailoverReconnect = test.failover, test.reconnected
+			})
+			co := c.consume(queue("q"), nil)
+			for _, number := range test.transactions {
+				ack := &openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: test.kind, MessageCount: 1}
+				ack.LastMessageID = c.message(queue("q"), "stale").MessageID
+				ack.LastMessageID.BrokerSequenceID = 1
+				ack.PoisonCause = openwire.Throwable{Class: "java.lang.Throwable", Message: test.cause}
+				if number > 0 {
+					ack.TransactionID = openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: number}
+				}
+				c.write(ack)
+				if test.kind == poison {
+					break
+				}
+			}
+			if test.closes {
+				c.wantClosed()
+			} else {
+				c.send(queue("other"), "the socket is open")
+			}
+		})
+	}
+}
+
 func TestClientCannotNameAForeignTemporaryDestination(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, c := serveAndDial(t)

@@ -19,7 +19,8 @@ func (f fixture) receive(from, durable string) (*broker.Session, <-chan broker.D
 	s := f.broker.NewSession(forwardingClient{deliveries: deliveries})
 	f.t.Cleanup(func() { s.Close(false) })
 	s.Identity.SetClientID("c")
-	sub, err := s.Subscribe(broker.SubscribeOptions{From: f.parse(from), Mode: broker.Individual, Prefetch: cap(deliveries), Durable: durable})
+	options := broker.SubscribeOptions{From: f.parse(from), Mode: broker.Individual, Prefetch: cap(deliveries), Durable: durable}
+	sub, err := s.Subscribe(options)
 	require.NoError(f.t, err)
 	s.Start(sub)
 	sub.Resume()

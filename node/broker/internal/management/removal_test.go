@@ -307,7 +307,8 @@ func TestEachFilterRestrictsAPurge(t *testing.T) {
 	} {
 		runFixture(t, left, func(t *testing.T, f fixture) {
 			f.send("/queue/q", 4, "A", record.HeaderField{Name: "n", Value: "one"})
-			f.send("/queue/q", 4, "B", record.HeaderField{Name: "n", Value: "two"}, record.HeaderField{Name: "correlation-id", Value: "#1234"})
+			f.send("/queue/q", 4, "B",
+				record.HeaderField{Name: "n", Value: "two"}, record.HeaderField{Name: "correlation-id", Value: "#1234"})
 			_, err := f.Publish(t.Context(), "q", record.Message{Priority: 4, Body: []byte("C"), Headers: []record.HeaderField{
 				{Name: dlq.HeaderOrigin, Value: "/queue/from"},
 				{Name: "correlation-id", Value: "ID:1234-5"},
@@ -391,7 +392,8 @@ func TestRemoveSchedulesPassesItsWholeFilter(t *testing.T) {
 			return page.Schedules
 		}
 		all := list()
-		for _, filter := range []adminapi.ScheduleFilter{{Queue: "q", From: int64(all[2].Next), Until: int64(all[2].Next)}, {ID: all[7].ID}} {
+		second := int64(all[2].Next)
+		for _, filter := range []adminapi.ScheduleFilter{{Queue: "q", From: second, Until: second}, {ID: all[7].ID}} {
 			f.requireNoProposal(func() {
 				n, err := f.Preview().RemoveSchedules(t.Context(), filter)
 				require.NoError(t, err)

@@ -97,7 +97,9 @@ func TestWhenADueMessageLeavesTheSchedule(t *testing.T) {
 				}
 				r.mu.Lock()
 				defer r.mu.Unlock()
-				require.Equal(t, []int{test.sent, test.letters, test.scheduled}, []int{len(r.sent), len(r.letters), log.Depth(destination.Schedule)})
+				require.Len(t, r.sent, test.sent)
+				require.Len(t, r.letters, test.letters)
+				require.Equal(t, test.scheduled, log.Depth(destination.Schedule))
 				for _, m := range r.sent { // a consumer would drop the occurrences with one ID as duplicates
 					require.Equal(t, test.plan == once, m.ID == "job")
 					require.Equal(t, test.plan == once, m.DedupID != "")
