@@ -9,20 +9,23 @@ import (
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
+	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
+	"baton/store/wal"
 )
 
 // A segmentedLog has messages in the queue q, each of which fills a segment.
 type segmentedLog struct {
 	*store.Store
 	t      *testing.T
+	disk   vfs.FS
 	starts []record.Position // of the batch of each message
 }
 
 // newSegmentedLog stores one message for each deduplication ID, which may be empty.
 func newSegmentedLog(t *testing.T, dedupIDs ...string) *segmentedLog {
 	cfg := crashConfig(vfstest.NewMem())
-	l := &segmentedLog{Store: openStore(t, cfg), t: t}
+	l := &segmentedLog{Store: openStore(t, cfg), t: t, disk: cfg.FS}
 	for _, id := range dedupIDs {
 		l.starts = append(l.starts, l.Log().Positions().Append)
 		m := record.Message{DedupID: id, Body: bytes.Repeat([]byte("x"), int(cfg.SegmentSize))}
@@ -90,4 +93,28 @@ func TestCompactionFindsOnlyTheLiveMessagesOfItsRange(t *testing.T) {
 	_, err = l.Trim(t.Context(), noTrimLimit)
 	require.NoError(t, err)
 	require.NoError(t, l.BuildMoves(store.Segment{To: l.starts[1]}, nil), "a trim can overtake a compaction")
+}
+
+// An index rebuild starts from the base file of the first segment.
+func TestTrimStopsAtASegmentWithABaseFile(t *testing.T) {
+	l := newSegmentedLog(t, "", "", "")
+	l.ack(1, 2)
+	require.NoError(t, l.disk.Remove(wal.BasePath("/node/data", l.starts[2])))
+	result, err := l.Trim(t.Context(), noTrimLimit)
+	require.NoError(t, err)
+	require.Equal(t, l.starts[1], result.To)
+}
+
+func TestCompactionIgnoresASkippedBatch(t *testing.T) {
+	l := newSkipLog(t, 1<<20)
+	skip := l.addBadBatch(t, false)
+	l.add(t, func(b *record.Batch) { enqueue(b, "q0", "kept", nil) })
+	l.addSkipRecord(t, skip)
+	require.NoError(t, l.s.Apply(noTrimLimit, nil))
+	var ids []string
+	require.NoError(t, l.s.ScanLive(0, noTrimLimit, func(_ index.Live, e record.Enqueue) error {
+		ids = append(ids, e.Message.ID)
+		return nil
+	}))
+	require.Equal(t, []string{"kept"}, ids)
 }

@@ -212,3 +212,37 @@ func TestOperatorCannotDecideAnAmbiguousTransaction(t *testing.T) {
 		require.Equal(t, map[string]uint64{"bob": 1, "out": 1}, depths(b))
 	})
 }
+
+func TestBatchDoesNotOvertakeAWaitingSend(t *testing.T) {
+	runSettlementTest(t, "waiting", broker.Individual, func(t *testing.T, s settlementTest) {
+		producer := attach(t, s.broker)
+		producer.post(t, "/queue/q", "waits", "")
+		require.NoError(t, producer.sess.Begin("tx", ""))
+		producer.post(t, "/queue/out", "x", "tx")
+		require.ErrorIs(t, producer.sess.CommitBatch("tx", "commit"), broker.ErrTransaction)
+		producer.sess.Abort()
+	}, limited(policy.Limits{Messages: 1, Wait: time.Hour}))
+}
+
+func TestRefusedCommitKeepsTheMessageOfATemporaryQueue(t *testing.T) {
+	runSettlementTest(t, "temporary", broker.Individual, func(t *testing.T, s settlementTest) {
+		sub := s.subscribeTo(t, "/temp-queue/t", 1)
+		s.post(t, "/temp-queue/t", "x", "")
+		s.begin(t)
+		require.NoError(t, s.sess.Ack(sub, broker.Ref{Tag: s.next(t, 1)[0].Tag}, "tx", ""))
+		s.log.FailProposals(broker.ErrBusy)
+		require.NoError(t, s.sess.Commit("tx", "commit"))
+		s.requireState(t, 1, 0, 1)
+	})
+}
+
+func TestInactiveTimeoutKeepsAPausedQueueStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withRules(t, inactiveRule))
+		attach(t, b).useQueue(t, "q")
+		require.NoError(t, b.Admin().PauseQueue(t.Context(), "q", true))
+		synctest.Sleep(time.Hour)
+		require.Len(t, log.Queues(), 1)
+	})
+}

@@ -2,6 +2,7 @@ package management_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -10,6 +11,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
 	"baton/node/broker"
+	"baton/node/broker/internal/queue"
 	"baton/store/record"
 )
 
@@ -164,4 +166,50 @@ func TestClientDeletionRepeatsItsPurgeUnlessAConsumerHasArrived(t *testing.T) {
 			require.Equal(t, test.left == 0, len(f.log.Queues()) == 0)
 		})
 	}
+}
+
+// staleIndex calls a function between one scan and the return of its result.
+type staleIndex struct {
+	broker.Index
+	afterScan *atomic.Pointer[func()]
+}
+
+func (ix staleIndex) Scan(name string, from record.Sequence, limit int) ([]broker.Entry, error) {
+	entries, err := ix.Index.Scan(name, from, limit)
+	if f := ix.afterScan.Swap(nil); f != nil {
+		(*f)()
+	}
+	return entries, err
+}
+
+func TestMoveOmitsAMessageThatLeavesDuringItsSearch(t *testing.T) {
+	var afterScan atomic.Pointer[func()]
+	runFixture(t, "stale", func(t *testing.T, f fixture) {
+		f.propose("/queue/q", "a", "b", "c", "d")
+		afterScan.Store(new(func() { f.purge("q", &adminapi.Selection{Refs: []string{"4-3"}}) }))
+		_, err := f.Move(t.Context(), "q", "r", nil, nil)
+		require.NoError(t, err)
+		require.Equal(t, "abd", f.bodies("r"))
+	}, func(c *broker.Config) {
+		ix := staleIndex{c.Index(), &afterScan}
+		c.Index = func() broker.Index { return ix }
+		c.Window = 1 // the queue does not know the later messages
+	})
+}
+
+func TestMoveDiscardsOnlyAnUnfilteredCopyThatNoConsumerWanted(t *testing.T) {
+	const group = "Consumer.a.VirtualTopic.x"
+	runFixture(t, "unfiltered", func(t *testing.T, f fixture) {
+		for _, m := range []record.Message{
+			{Body: []byte("a"), Headers: []record.HeaderField{queue.GroupMark([]string{"TRUE"})}},
+			{Body: []byte("b"), Headers: []record.HeaderField{queue.GroupMark([]string{"FALSE"})}},
+			{Body: []byte("c"), Headers: []record.HeaderField{queue.GroupMark([]string{"FALSE"})}, Redeliveries: 1},
+		} {
+			m.Priority = 4
+			f.log.Enqueue(group, m)
+		}
+		_, err := f.Move(t.Context(), group, "r", nil, nil)
+		require.NoError(t, err)
+		require.Equal(t, []string{"", "ac"}, []string{f.bodies(group), f.bodies("r")})
+	})
 }

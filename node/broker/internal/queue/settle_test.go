@@ -209,3 +209,28 @@ func TestOnlyAReceivedMessageCountsAFailedDelivery(t *testing.T) {
 		require.Equal(t, want, dead, why)
 	}
 }
+
+func TestLateRefusalDoesNotRequeueARemovedMessage(t *testing.T) {
+	w := newHarness(t)
+	c := w.consumer(1)
+	w.fill(4, 1)
+	w.run(nil)
+	acked := w.mustSettle(c, tag(1), queue.Settlement{})
+	w.commit(acked)
+	require.Empty(t, w.q.Acking(acked))
+}
+
+func TestDelayedMessageReturnsOrExpiresAtItsTime(t *testing.T) {
+	w := newHarness(t)
+	c := w.consumer(2)
+	w.enqueue(4, record.Message{Deadline: w.now.UnixMilli() + 9000})
+	w.enqueue(4, record.Message{Deadline: w.now.UnixMilli() + 10})
+	w.run(nil)
+	w.mustSettle(c, queue.Ref{UpTo: true, Tag: 2}, queue.Settlement{Requeue: true})
+	require.Equal(t, w.now.UnixMilli()+10, w.q.TakeDeadline())
+	w.q.Tick(w.now)
+	require.Empty(t, w.run(nil))
+	w.q.Tick(w.now.Add(time.Second))
+	require.Len(t, w.q.TakeDead(2), 1)
+	require.Equal(t, []string{"4-1"}, ids(w.run(nil)))
+}
