@@ -3,6 +3,7 @@ package servercmd
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,6 +31,11 @@ func TestSyncDirFollowsSecretUpdates(t *testing.T) {
 	info, err := os.Stat(filepath.Join(target, "tls.key"))
 	require.NoError(t, err)
 	require.EqualValues(t, 0o600, info.Mode())
+
+	require.Error(t, writeConfigDir(target, map[string]string{strings.Repeat("x", 300): "the name is too long"}))
+	key, err := os.ReadFile(filepath.Join(target, "tls.key"))
+	require.NoError(t, err)
+	require.Equal(t, "2", string(key), "a failed update keeps the earlier files")
 
 	foreign := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "tls.key"), []byte("mine"), 0o600))

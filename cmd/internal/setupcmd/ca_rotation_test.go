@@ -57,7 +57,12 @@ func TestCARotationFiles(t *testing.T) {
 	require.Len(t, remaining, 1)
 	require.Equal(t, "second", remaining[0].Name)
 	require.True(t, remaining[0].SharesZooKeeper)
+	require.NoError(t, r.Finish(false))
+	require.FileExists(t, r.path(oldCAName), "a later check needs the old CA")
+	require.NoFileExists(t, r.path(newCAKeyName))
+	require.FileExists(t, r.path(retiredCAsName))
 	require.NoError(t, r.Finish(true))
+	require.NoFileExists(t, r.path(oldCAName))
 	open(0)
 
 	mustRun(t, CertIssueCommand(), "prod n4 --address mq4")

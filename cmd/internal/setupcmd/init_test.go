@@ -3,10 +3,14 @@ package setupcmd
 import (
 	"bytes"
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/cmd/internal/cli"
 )
 
 const (
@@ -31,4 +35,24 @@ func TestInitKeepsTheWarningOutOfItsJSON(t *testing.T) {
 	require.NoError(t, c.Execute())
 	require.Contains(t, stderr.String(), twoNodesWarning)
 	require.True(t, json.Valid(stdout.Bytes()), stdout.String())
+}
+
+func TestInitReplacesNoDirectoryOrContext(t *testing.T) {
+	const line = "prod --zk zk1 --nodes n1=10.0.0.1"
+	enterTempDir(t)
+	mustRun(t, InitCommand(), line)
+	contexts, err := cli.ClustersDir()
+	require.NoError(t, err)
+	readCA := func() string {
+		text, err := os.ReadFile(filepath.Join(contexts, "prod", "ca.crt"))
+		require.NoError(t, err)
+		return string(text)
+	}
+	first := readCA()
+	_, err = runCommand(InitCommand(), line)
+	require.ErrorContains(t, err, "already exists, and nothing was changed")
+
+	t.Chdir(t.TempDir())
+	require.Contains(t, mustRun(t, InitCommand(), line), "belongs to another cluster")
+	require.Equal(t, first, readCA())
 }
