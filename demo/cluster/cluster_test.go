@@ -153,6 +153,21 @@ func TestRollbackNeedsAStoppedNode(t *testing.T) {
 	require.Len(t, c.TakeDamage(), 2)
 }
 
+func TestReplacementDeletesOnlyTheDataOfAStoppedNode(t *testing.T) {
+	c := launch(t, config(t, ""))
+	for _, name := range c.NodeNames() {
+		require.NoError(t, os.MkdirAll(c.NodeDir(name), 0o700))
+	}
+	require.ErrorIs(t, c.ProvisionReplacement(), supervisor.ErrRunning)
+	require.DirExists(t, c.NodeDir("n3"))
+	inject(t, c, "kill:n3")
+	require.NoError(t, c.ProvisionReplacement())
+	require.NoDirExists(t, c.NodeDir("n3"))
+	require.DirExists(t, c.NodeDir("n2"))
+	require.Len(t, c.NodeNames(), 3)
+	require.NotContains(t, c.NodeNames(), "n3")
+}
+
 func TestClusterRecoversFromFaults(t *testing.T) {
 	c := launch(t, config(t, ""))
 	first := leader(t, c)

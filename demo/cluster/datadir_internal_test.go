@@ -40,3 +40,36 @@ func TestOnlyAbandonedTemporaryDirectoriesAreRemoved(t *testing.T) {
 	require.NoError(t, running.close())
 	require.NoDirExists(t, running.path)
 }
+
+func TestKilledDemoKeepsADirectoryThatTheUserReuses(t *testing.T) {
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	t.Chdir(t.TempDir())
+	killed := func() string {
+		d, err := createTempDir()
+		require.NoError(t, err)
+		require.NoError(t, d.marker.Close())
+		return d.path
+	}
+	reuse := func(named, dir string) {
+		d, err := openDataDir(named)
+		require.NoError(t, err)
+		require.NoError(t, d.close())
+		require.DirExists(t, dir, named)
+	}
+	dir := killed()
+	reuse(filepath.Join(dir, "n1"), dir)
+	dir = killed()
+	require.NoError(t, os.Symlink(dir, "link"))
+	reuse("link", dir)
+	dir = killed()
+	t.Chdir(dir)
+	reuse(".", dir)
+
+	// Another program's directory can have a file with the name of the marker.
+	foreign := filepath.Join(tmp, "other")
+	require.NoError(t, os.Mkdir(foreign, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(foreign, tempMarker), []byte("other"), 0o600))
+	reuse(foreign, foreign)
+	require.FileExists(t, filepath.Join(foreign, tempMarker))
+}
