@@ -325,15 +325,20 @@ func (j job) recheck(plan *sets.Plan) func(context.Context, *adminapi.Client) (s
 			return fmt.Sprintf("Still in place: %d of the %s.", sum.Done+sum.Unacked, selected), nil
 		}
 		var left []string
+		contents := " with " + describeContents(results.Sum())
 		for _, r := range results {
-			if r.Error == nil || r.Error.Code != adminapi.CodeNoQueue {
-				left = append(left, destination.DisplayQueue(r.Queue))
+			if r.Error != nil && r.Error.Code == adminapi.CodeNoQueue {
+				continue
+			}
+			left = append(left, destination.DisplayQueue(r.Queue))
+			if r.Error != nil { // a refused preview counts no messages
+				contents = ""
 			}
 		}
 		if left == nil {
 			return "All selected queues are gone.", nil
 		}
 		gone := textfmt.Count(len(results)-len(left), "queue")
-		return fmt.Sprintf("Gone: %s. Still there: %s with %s.", gone, countAndName(left, "queue"), describeContents(results.Sum())), nil
+		return fmt.Sprintf("Gone: %s. Still there: %s%s.", gone, countAndName(left, "queue"), contents), nil
 	}
 }

@@ -236,7 +236,7 @@ func TestLostResponseLeavesTheOutcomeUnknown(t *testing.T) {
 	require.NotEmpty(t, plan.Run(canceled, l.admin, ignoreProgress).Left)
 	leave, _ := l.hold("d")
 	result = plan.Run(t.Context(), l.losing("/delete"), ignoreProgress)
-	require.Regexp(t, `^Gone: 1 queue. Still there: 1 queue \(d\)`, recheck(result))
+	require.Equal(t, "Gone: 1 queue. Still there: 1 queue (d).", recheck(result))
 	leave()
 	require.Equal(t, "Gone: 1 queue. Still there: 1 queue (d) with 1 message.", recheck(result))
 	_, err := result.Recheck(t.Context(), l.losing("/delete"))
