@@ -1,25 +1,20 @@
 package operation
 
 import (
-	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
+	"baton/cmd/batontest/singlenode"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
-	"baton/node/listener"
-	"baton/zkclient/devserver"
 )
 
 // deadLetterQueue receives the messages that a client of a testLeader rejects.
@@ -34,29 +29,8 @@ type testLeader struct {
 }
 
 func startLeader(t *testing.T) *testLeader {
-	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
-	require.NoError(t, err)
-	t.Cleanup(func() { zk.Close() })
-	l := &testLeader{t: t, admin: &adminapi.Client{Address: batontest.ReserveAddress(t)}, stomp: batontest.ReserveAddress(t)}
-	n, err := node.Start(node.Config{
-		ID:       "n1",
-		DataDir:  t.TempDir(),
-		Replicas: 1,
-		Sync:     "quorum_mem",
-		Like:     "activemq", // a NACK dead-letters the message
-		ZK:       []string{zk.Addr()},
-		Listen: listener.Addresses{
-			listener.Admin: l.admin.Address, listener.STOMP: l.stomp, listener.OpenWire: listener.None, listener.Repl: "127.0.0.1:0",
-		},
-		Logger: slog.New(slog.DiscardHandler),
-	})
-	require.NoError(t, err)
-	var wg sync.WaitGroup
-	wg.Go(func() { _ = n.Run(context.Background()) })
-	t.Cleanup(func() {
-		n.Shutdown()
-		wg.Wait()
-	})
+	running := singlenode.Start(t, node.Config{Sync: "quorum_mem", Like: "activemq"}) // a NACK dead-letters the message
+	l := &testLeader{t: t, admin: running.Admin, stomp: running.STOMP}
 	l.producer = l.connect("")
 	return l
 }

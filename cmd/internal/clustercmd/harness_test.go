@@ -1,29 +1,23 @@
 package clustercmd
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/creack/pty"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
+	"baton/cmd/batontest/singlenode"
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/adminapi"
-	"baton/node/listener"
-	"baton/zkclient/devserver"
 )
 
 // A testNode is a cluster of one node.
@@ -36,37 +30,12 @@ type testNode struct {
 }
 
 func startNode(t *testing.T) *testNode {
-	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
-	require.NoError(t, err)
-	t.Cleanup(func() { zk.Close() })
-	n := &testNode{admin: &adminapi.Client{Address: batontest.ReserveAddress(t)}, dir: t.TempDir(), proxy: http.NewServeMux()}
-	running, err := node.Start(node.Config{
-		ID:       "n1",
-		DataDir:  n.dir,
-		Replicas: 1,
-		ZK:       []string{zk.Addr()},
-		Listen: listener.Addresses{
-			listener.Admin: n.admin.Address, listener.STOMP: "127.0.0.1:0", listener.OpenWire: listener.None, listener.Repl: "127.0.0.1:0",
-		},
-		Logger: slog.New(slog.DiscardHandler),
-	})
-	require.NoError(t, err)
-	var wg sync.WaitGroup
-	wg.Go(func() { _ = running.Run(context.Background()) })
-	n.stop = sync.OnceFunc(func() {
-		running.Shutdown()
-		wg.Wait()
-	})
-	t.Cleanup(n.stop)
-
+	running := singlenode.Start(t, node.Config{})
+	n := &testNode{admin: running.Admin, dir: running.DataDir, stop: running.Stop, proxy: http.NewServeMux()}
 	n.proxy.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.admin.Address}))
 	server := httptest.NewServer(n.proxy)
 	t.Cleanup(server.Close)
 	n.endpoint = " --endpoints " + server.Listener.Addr().String()
-	require.Eventually(t, func() bool {
-		ready, _, _ := n.admin.Ready(t.Context())
-		return ready
-	}, time.Minute, time.Millisecond)
 	return n
 }
 

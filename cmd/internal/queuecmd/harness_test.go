@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -23,14 +22,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
+	"baton/cmd/batontest/singlenode"
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
-	"baton/node/listener"
-	"baton/zkclient/devserver"
 )
 
 // deadLetterQueue receives the messages that a client of a testNode rejects.
@@ -48,31 +45,8 @@ type testNode struct {
 }
 
 func startNode(t *testing.T) *testNode {
-	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
-	require.NoError(t, err)
-	t.Cleanup(func() { zk.Close() })
-	n := &testNode{t: t, stomp: batontest.ReserveAddress(t), openWire: batontest.ReserveAddress(t)}
-	n.admin = &adminapi.Client{Address: batontest.ReserveAddress(t)}
-	running, err := node.Start(node.Config{
-		ID:       "n1",
-		DataDir:  t.TempDir(),
-		Replicas: 1,
-		Sync:     "quorum_mem",
-		Like:     "activemq", // a NACK dead-letters the message
-		ZK:       []string{zk.Addr()},
-		Listen: listener.Addresses{
-			listener.Admin: n.admin.Address, listener.STOMP: n.stomp, listener.OpenWire: n.openWire, listener.Repl: "127.0.0.1:0",
-		},
-		Logger: slog.New(slog.DiscardHandler),
-	})
-	require.NoError(t, err)
-	var wg sync.WaitGroup
-	wg.Go(func() { _ = running.Run(context.Background()) })
-	t.Cleanup(func() {
-		running.Shutdown()
-		wg.Wait()
-	})
-
+	running := singlenode.Start(t, node.Config{Sync: "quorum_mem", Like: "activemq"}) // a NACK dead-letters the message
+	n := &testNode{t: t, admin: running.Admin, stomp: running.STOMP, openWire: running.OpenWire}
 	n.overrides.Store(http.NewServeMux())
 	n.leader = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.admin.Address})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -84,10 +58,6 @@ func startNode(t *testing.T) *testNode {
 	}))
 	t.Cleanup(proxy.Close)
 	n.proxy = proxy.Listener.Addr().String()
-	n.await("the node is ready", func() bool {
-		ready, _, _ := n.admin.Ready(t.Context())
-		return ready
-	})
 	n.producer = n.connect(client.Config{Name: "producer"})
 	return n
 }
