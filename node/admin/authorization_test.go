@@ -370,10 +370,12 @@ func TestMoveToRoutedQueueNeedsBypassPermission(t *testing.T) {
 		if x.to != "" {
 			body = `{"all": true, "to": "` + x.to + `"}`
 		}
+		s.operator.move = adminapi.Move{}
 		response, err := s.http.Post("http://"+x.user+":"+s.passcode+"@"+s.address+"/v1/queues/q/move", "", strings.NewReader(body))
 		require.NoError(t, err)
 		response.Body.Close()
 		require.Equal(t, x.want, response.StatusCode, "%s to %q", x.user, x.to)
+		require.Equal(t, x.want == http.StatusOK, s.operator.move.All, "only an allowed request moves messages")
 	}
 }
 
