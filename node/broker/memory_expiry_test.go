@@ -68,6 +68,10 @@ func TestLargeMessageReplacesManyExpiredOnes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withTopicMemory(memory))
 			c := stall(t, b, name, 2)
+			var others []*consumer // have no expired message
+			for range 10 {
+				others = append(others, stall(t, b, "/topic/other", 2))
+			}
 			to := destinations(t, name)
 			for range 15_000 {
 				require.NoError(t, c.sess.Send(to, record.Message{Deadline: time.Now().Add(time.Second).UnixMilli()}, "", ""))
@@ -77,6 +81,9 @@ func TestLargeMessageReplacesManyExpiredOnes(t *testing.T) {
 			c.sendSized(t, name, large)
 			require.Len(t, c.drain(t), 3, name)
 			require.Empty(t, c.evictions(), name)
+			for _, other := range others {
+				other.drain(t)
+			}
 			requireNoBacklog(t, b)
 		})
 	}

@@ -237,3 +237,24 @@ func TestReaderHasRoomBesideStalledSubscribersWithAnotherAction(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderTakesOnlyTheMemoryThatItNeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dropOldest := policy.SlowSubscriber{Action: policy.DropOldest}
+		b := brokertest.NewLog().Broker(t, withTopicMemory(topicMemory), withTopicRule(t, "/topic/>", dropOldest))
+		var stalled []*consumer
+		for i := range 8 {
+			stalled = append(stalled, stall(t, b, fmt.Sprint("/topic/tab.", i), 6))
+		}
+		batontest.AdvanceClock(2 * time.Second)
+		require.Zero(t, b.Stats().Dropped)
+
+		reader := stall(t, b, "/topic/feed", 7)
+		require.Len(t, reader.drain(t), 7)
+		var received []int
+		for _, c := range stalled {
+			received = append(received, len(c.drain(t)))
+		}
+		require.ElementsMatch(t, []int{2, 6, 6, 6, 6, 6, 6, 6}, received, "one backlog shrinks to its newest message")
+	})
+}
