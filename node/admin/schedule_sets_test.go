@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -35,4 +36,10 @@ func TestScheduleSet(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, set.IDs, f.refs)
 	require.Equal(t, adminapi.ScheduleSetResult{Deleted: 3, Missing: []string{"b"}}, result)
+}
+
+func TestFailedScheduleSetReportsNoSuccess(t *testing.T) {
+	c, _ := startWith(t, &fakeNode{}, &fakeOperator{err: errors.New("broken")}, "")
+	_, err := c.RemoveScheduleSet(t.Context(), adminapi.ScheduleSet{IDs: []string{"a", "b"}})
+	require.ErrorContains(t, err, "broken")
 }

@@ -59,3 +59,26 @@ func TestDeleteScheduleIDsOnAnEarlierLeader(t *testing.T) {
 	require.Equal(t, []adminapi.ScheduleFilter{{ID: "0"}}, list.Items(sets.Gone))
 	require.Equal(t, []adminapi.ScheduleFilter{{ID: "1"}}, list.Items(sets.Done))
 }
+
+func TestWhichRequestsDeleteScheduleIDs(t *testing.T) {
+	const single, set = "/v1/schedules", "/v1/schedule-sets/delete"
+	for name, test := range map[string]struct {
+		ids, paths []string
+	}{
+		"no ID":       {nil, nil},
+		"one ID":      {[]string{"a"}, []string{single}},
+		"refused set": {[]string{"a", "b"}, []string{set}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var paths []string
+			admin := serve(t, func(w http.ResponseWriter, r *http.Request) {
+				paths = append(paths, r.URL.Path)
+				w.WriteHeader(http.StatusForbidden)
+			})
+			list, _ := sets.DeleteScheduleIDs(t.Context(), admin, test.ids, nil)
+			require.Equal(t, test.paths, paths)
+			require.Len(t, list, len(test.ids))
+			require.Empty(t, list.Items(sets.Done, sets.Gone))
+		})
+	}
+}

@@ -234,3 +234,19 @@ func TestDelayedMessageReturnsOrExpiresAtItsTime(t *testing.T) {
 	require.Len(t, w.q.TakeDead(2), 1)
 	require.Equal(t, []string{"4-1"}, ids(w.run(nil)))
 }
+
+// The preview of a deletion searches for the messages that a purge would keep only if AnyInUse is true.
+func TestAnyInUseCoversEachPriority(t *testing.T) {
+	for _, priority := range []uint8{9, 0} {
+		w := newHarness(t)
+		withdrawn := w.enqueue(4, record.Message{})
+		w.q.Withdraw(4, w.entry(withdrawn))
+		w.enqueue(priority, record.Message{})
+		require.False(t, w.q.AnyInUse())
+		c := w.consumer(1)
+		require.Len(t, w.run(nil), 1)
+		require.True(t, w.q.AnyInUse())
+		w.commit(w.mustSettle(c, tag(1), queue.Settlement{}))
+		require.False(t, w.q.AnyInUse())
+	}
+}
