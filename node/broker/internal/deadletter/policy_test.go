@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker/failure"
 	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/queue"
@@ -64,10 +65,15 @@ func TestIndividualDeadLetterQueueDeletesOnlyExpiredLetters(t *testing.T) {
 	}
 }
 
-// bodyFilter selects the messages whose body is "selected".
+// bodyFilter selects the messages whose body is "selected". It needs a minute for the body "slow".
 type bodyFilter struct{}
 
-func (bodyFilter) Selects(m *record.Message) (bool, error) { return string(m.Body) == "selected", nil }
+func (bodyFilter) Selects(m *record.Message) (bool, error) {
+	if string(m.Body) == "slow" {
+		batontest.AdvanceClock(time.Minute)
+	}
+	return string(m.Body) == "selected", nil
+}
 
 func TestUnfilteredCopyIsDiscardedOnlyIfNoConsumerWantsIt(t *testing.T) {
 	for name, test := range map[string]struct {

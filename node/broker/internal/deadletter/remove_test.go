@@ -3,6 +3,7 @@ package deadletter_test
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,9 +29,17 @@ import (
 type refusingQueues struct {
 	queues
 	refusals chan error // each element refuses one attempt
+	store    *storage.Reader
+	full     *atomic.Bool // the store is full
 }
 
+func (q refusingQueues) IsStoreFull() bool { return q.full.Load() }
+
 func (q refusingQueues) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error {
+	if q.IsStoreFull() && !q.store.FreesBody(from) {
+		*copies = message.CopyGroup{}
+		return brokererr.ErrFull
+	}
 	select {
 	case err := <-q.refusals:
 		*copies = message.CopyGroup{}
@@ -72,6 +81,7 @@ type moverTest struct {
 	source   *deadletter.Source
 	memory   *budget.Budget
 	refusals chan error
+	full     atomic.Bool
 }
 
 // runMoverTest runs a test in a synctest bubble. The optional rule applies to all queues in Config.Policies.
@@ -97,7 +107,7 @@ func runMoverTest(t *testing.T, name string, test func(*testing.T, *moverTest), 
 				DropLog:  logsummary.New("destination", func(...any) {}),
 				Memory:   m.memory,
 				OnLoss:   func(string, string, queue.Cause) {},
-			}, refusingQueues{queues{m.source}, m.refusals})
+			}, refusingQueues{queues{m.source}, m.refusals, tm.Store(), &m.full})
 			tm.Go(m.Run)
 			tm.Go(m.RunParked)
 			tm.Go(m.RunTemporary)
