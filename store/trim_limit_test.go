@@ -118,3 +118,41 @@ func TestCompactionIgnoresASkippedBatch(t *testing.T) {
 	}))
 	require.Equal(t, []string{"kept"}, ids)
 }
+
+// A replay does not yet know all no-op records of the previous trim, so a new START would lose them.
+func TestTrimWaitsForTheEndOfAReplay(t *testing.T) {
+	l := newSegmentedLog(t, "", "", "")
+	l.ack(1, 2)
+	acked := l.Log().Positions().Append
+	l.add(record.TypeEnqueue, record.Enqueue{Queue: "q"}.AppendTo)
+	_, err := l.Trim(t.Context(), l.starts[1])
+	require.NoError(t, err)
+
+	replaying := openStore(t, crashConfig(vfstest.NewMem()))
+	_, err = receiveAndInstall(replaying, makeSnapshot(t, l.Store))
+	require.NoError(t, err)
+	require.NoError(t, replaying.Apply(acked, nil))
+	result, err := replaying.Trim(t.Context(), noTrimLimit)
+	require.NoError(t, err)
+	require.Equal(t, store.TrimResult{From: l.starts[1], To: l.starts[1]}, result)
+
+	require.NoError(t, replaying.Apply(l.Log().Positions().Append, nil))
+	result, err = replaying.Trim(t.Context(), noTrimLimit)
+	require.NoError(t, err)
+	require.Equal(t, l.starts[2], result.To)
+}
+
+func TestTrimKeepsTheLogOfEveryOpenSnapshot(t *testing.T) {
+	l := newSegmentedLog(t, "", "", "")
+	l.ack(1, 2)
+	first := makeSnapshot(t, l.Store)
+	makeSnapshot(t, l.Store).Release()
+	result, err := l.Trim(t.Context(), noTrimLimit)
+	require.NoError(t, err)
+	require.Zero(t, result.To)
+
+	first.Release()
+	result, err = l.Trim(t.Context(), noTrimLimit)
+	require.NoError(t, err)
+	require.Equal(t, l.starts[2], result.To)
+}

@@ -1,6 +1,7 @@
 package index_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -64,4 +65,78 @@ func TestDedupWindowIgnoresFanOut(t *testing.T) {
 		require.Positive(t, moves)
 		require.Equal(t, limit, early)
 	}
+}
+
+// sendIDs applies one batch for each ID, and returns the end of each. The time of a batch is its position.
+func sendIDs(t *testing.T, ix *index.Index, log *logBuilder, ids ...string) (ends []record.Position) {
+	for _, id := range ids {
+		e := record.Enqueue{Queue: "q", Message: record.Message{DedupID: id, Body: make([]byte, 1000)}}
+		require.NoError(t, ix.Apply(log.add(1, func(b *record.Batch) { b.Add(record.TypeEnqueue, e.AppendTo) }), nil))
+		ends = append(ends, log.end)
+	}
+	return ends
+}
+
+func TestDedupStepExpiresOnlyTheIDsBeyondALimit(t *testing.T) {
+	const size = 1200 // upper bound for a batch
+	for name, test := range map[string]struct {
+		edit  func(w *index.DedupWindow, ends []record.Position)
+		limit int
+		kept  string
+		moves int
+	}{
+		"within the window": {kept: "abcde", edit: func(*index.DedupWindow, []record.Position) {}},
+		"age": {kept: "bcde", edit: func(w *index.DedupWindow, ends []record.Position) {
+			w.Since = time.UnixMilli(int64(ends[0]))
+		}},
+		"count":      {kept: "bcde", edit: func(w *index.DedupWindow, _ []record.Position) { w.Count = 4 }},
+		"bytes":      {kept: "bcde", edit: func(w *index.DedupWindow, _ []record.Position) { w.Bytes = 5 * size }},
+		"move":       {kept: "abcde", moves: 2, edit: func(w *index.DedupWindow, ends []record.Position) { w.MoveBelow = ends[1] }},
+		"step limit": {kept: "cde", limit: 2, edit: func(w *index.DedupWindow, _ []record.Position) { w.Count = 1 }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ix := open(t, vfstest.NewMem())
+			var log logBuilder
+			ends := sendIDs(t, ix, &log, "a", "b", "c")
+			require.NoError(t, ix.Write())
+			ends = append(ends, sendIDs(t, ix, &log, "d", "e")...)
+			sendIDs(t, ix, &log, "e") // a duplicate does not count as a newer ID
+			window := index.DedupWindow{Since: time.UnixMilli(0), Count: 100, Bytes: 7 * size}
+			test.edit(&window, ends)
+			step, err := ix.NextDedupStep(window, cmp.Or(test.limit, 100))
+			require.NoError(t, err)
+			require.Len(t, step.Moves, test.moves)
+			require.NoError(t, ix.Apply(log.add(1, func(b *record.Batch) {
+				b.Add(record.TypeForget, record.Forget{Below: step.Below}.AppendTo)
+				for _, m := range step.Moves {
+					b.Add(record.TypeMoveID, m.AppendTo)
+				}
+			}), nil))
+			require.NoError(t, ix.Write())
+
+			require.EqualValues(t, len(test.kept), ix.DedupIDs())
+			kept := ""
+			for _, id := range []string{"a", "b", "c", "d", "e"} {
+				enqueued := ix.Totals().Enqueued
+				sendIDs(t, ix, &log, id)
+				if ix.Totals().Enqueued == enqueued {
+					kept += id
+				}
+			}
+			require.Equal(t, test.kept, kept)
+		})
+	}
+}
+
+// The oldest ID limits the trim, so the scan must end at the first one.
+func TestOldestDedupIDIsTheFirstWrittenOne(t *testing.T) {
+	ix := open(t, vfstest.NewMem())
+	var log logBuilder
+	ends := sendIDs(t, ix, &log, "a", "b")
+	require.NoError(t, ix.Write())
+	sendIDs(t, ix, &log, "c")
+	oldest, found, err := ix.OldestDedupID()
+	require.NoError(t, err)
+	require.True(t, found)
+	require.Less(t, oldest, ends[0])
 }
