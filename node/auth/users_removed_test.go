@@ -53,3 +53,37 @@ func TestInvalidRemovalIsRejected(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestRemovalRevokesOnlyTheCertificatesOfThatName(t *testing.T) {
+	users, err := auth.Parse([]byte(`
+users: [{name: kept, role: view}, {name: again, role: view}]
+removed: {again: "2026-01-31T12:00:00Z", gone: "2026-01-31T12:00:00Z"}`))
+	require.NoError(t, err)
+	require.NoError(t, users.CheckCertificate(revocation.Certificate{Name: "kept"}))
+	require.Error(t, users.CheckCertificate(revocation.Certificate{Name: "again"}))
+	for name, removed := range map[string]bool{"kept": false, "again": false, "gone": true, "unknown": false} {
+		require.Equal(t, removed, users.IsRemoved(name), name)
+	}
+}
+
+// A client is disconnected if its user does not retain its access.
+func TestLossOfAnyPermissionEndsTheAccess(t *testing.T) {
+	user := func(fields string) *auth.User {
+		users, err := auth.Parse([]byte("users: [{name: u, " + fields + "}]"))
+		require.NoError(t, err)
+		return users.Find("u")
+	}
+	const base = "send: [/queue/a], receive: [/queue/a], "
+	less := user(base + "role: view")
+	for _, fields := range []string{
+		base + "role: admin",
+		base + "role: view, delete: [/queue/a]",
+		base + "role: view, bypass: [/queue/a]",
+		"role: view, send: [/queue/>], receive: [/queue/a]",
+		"role: view, send: [/queue/a], receive: [/queue/>]",
+	} {
+		more := user(fields)
+		require.True(t, more.RetainsAccessOf(less), fields)
+		require.False(t, less.RetainsAccessOf(more), fields)
+	}
+}

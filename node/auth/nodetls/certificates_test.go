@@ -1,6 +1,7 @@
 package nodetls
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
+	"baton/node/auth/revocation"
 	"baton/node/listener"
 )
 
@@ -63,4 +65,18 @@ func TestExpiryCoversZooKeeperCertificate(t *testing.T) {
 	c, err := Open(cfg)
 	require.NoError(t, err)
 	require.Equal(t, certs.FilesIn(cfg.ZKDir).Cert, c.Describe("").File)
+}
+
+// peersOnly rejects every certificate on the client and admin ports.
+type peersOnly struct{}
+
+func (peersOnly) CheckClient(revocation.Certificate) error { return errors.New("not a member") }
+func (peersOnly) CheckPeer(revocation.Certificate) error   { return nil }
+
+func TestOnlyTheReplicationPortAcceptsAJoiningNode(t *testing.T) {
+	c := &Certificates{keys: certstest.Keys(t, certstest.Authority(t, "prod", time.Now()), certs.Node, "n1")}
+	for _, port := range listener.All() {
+		err := c.PortConfig(port, peersOnly{}).Check(revocation.Certificate{})
+		require.Equal(t, port == listener.Repl, err == nil, port)
+	}
 }

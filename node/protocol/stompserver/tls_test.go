@@ -3,6 +3,7 @@ package stompserver_test
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -19,6 +20,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
+	"baton/node/auth/revocation"
 	"baton/node/broker/brokertest"
 	"baton/zkclient/resolver"
 )
@@ -221,5 +223,33 @@ func TestMutualTLSAuthentication(t *testing.T) {
 		require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "authentication failed")
 		require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"),
 			"authentication failed", "a node is no user")
+	})
+}
+
+func TestRevocationDisconnectsOnlyTheHolder(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		prod := certstest.Authority(t, "prod", time.Now())
+		n1 := certstest.Keys(t, prod, certs.Node, "n1")
+		var annIsRevoked atomic.Bool
+		check := func(c revocation.Certificate) error {
+			if c.Name == "ann" && annIsRevoked.Load() {
+				return errors.New("the certificate was revoked")
+			}
+			return nil
+		}
+		s, address := startServer(t, brokertest.NewLog(), func(c *config) {
+			c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Cluster: "prod", Check: check}
+		})
+		connect := func(name string) *client {
+			c := dialTLS(t, address, certstest.Keys(t, prod, certs.User, name).NodeClientConfig("n1"))
+			c.connect("1.2")
+			return c
+		}
+		ann, bob := connect("ann"), connect("bob")
+		annIsRevoked.Store(true)
+		s.RefreshUsers()
+		ann.wantError("was revoked")
+		ann.wantClosed()
+		bob.publish("q", "still connected")
 	})
 }
