@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -184,6 +185,46 @@ func TestConsumerWhoseConfirmationWaitsBehindItsSendsIsDisconnected(t *testing.T
 		c.sendMany(queueNamed("q"), 5, 1000)
 		c.send(t, "other", "behind")
 		batontest.AdvanceClock(time.Minute)
-		require.Len(t, c.evictions(), 1)
+		require.Contains(t, fmt.Sprint(c.evictions()), "wait behind its own sends")
+	})
+}
+
+func TestSelfBlockedSendWithATimeLimitGetsAllOfIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		log.Enqueue("q", jobMessage("old", 1000))
+		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: 5 * time.Minute}))
+		c := attach(t, b)
+		c.ackOne(t, "q", func() { c.sendMany(queueNamed("q"), 5, 1000) })
+		batontest.AdvanceClock(4 * time.Minute)
+		require.Positive(t, b.Stats().WaitingSends)
+		require.Empty(t, c.evictions())
+	})
+}
+
+// Only the full queue counts, although the connection does not consume the other destination.
+func TestSelfBlockedSendToTwoQueuesClosesTheConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		for range 3 {
+			log.Enqueue("q", jobMessage("old", 1000))
+		}
+		c := attach(t, log.Broker(t, limited(policy.Limits{Messages: 3, Wait: policy.Unlimited})))
+		c.ackOne(t, "q", func() { c.sendMany(append(queueNamed("q"), queueNamed("other")...), 5, 1000) })
+		batontest.AdvanceClock(time.Minute)
+		require.Contains(t, fmt.Sprint(c.evictions()), "wait behind its own sends")
+	})
+}
+
+// The producer has not learned that the send was accepted, and sends it again.
+func TestConfirmedSendWithoutMemoryEndsWithItsConnection(t *testing.T) {
+	withoutWaitingMemory(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
+		w := attach(t, b)
+		w.subscribe(t, "in", broker.Individual, 1)
+		require.NoError(t, w.sess.Send(queueNamed("q"), kilobyteMessage, "", "r"))
+		require.NoError(t, w.sess.Close(false))
+		synctest.Wait()
+		require.Zero(t, b.Stats().WaitingSends)
+		require.Equal(t, 1, log.Depth("q"))
 	})
 }

@@ -175,3 +175,23 @@ func TestMembersExchangeRevocationsWithoutZooKeeper(t *testing.T) {
 		}, 3500*time.Millisecond, time.Second)
 	})
 }
+
+func TestRevocationClosesOnlyTheLinkOfTheRevokedNode(t *testing.T) {
+	t.Parallel()
+	memnet.Test(t, func(t *testing.T) {
+		a, dirs := issueNodeCertificates(t)
+		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
+		leader := c.Healthy()
+		followers := c.Followers(leader)
+		revoked, kept := followers[0], followers[1]
+		lostBefore := len(c.Events(kept, adminapi.KindLinkLost))
+		root := &adminapi.Client{
+			Address: c.Status(leader).Addresses[listener.Admin],
+			HTTP:    c.HTTP(adminapi.HTTPConfig{TLS: certstest.Keys(t, a, certs.User, "root").NodeClientConfig("")}),
+		}
+		_, err := root.Revoke(t.Context(), adminapi.Revoke{Entry: revocation.Entry{Name: revoked}})
+		require.NoError(t, err)
+		require.Contains(t, c.AwaitEvent(revoked, adminapi.KindRefused, nil).Text, "was revoked")
+		require.Len(t, c.Events(kept, adminapi.KindLinkLost), lostBefore)
+	})
+}

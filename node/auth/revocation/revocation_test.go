@@ -146,3 +146,20 @@ func TestWithLostNodes(t *testing.T) {
 		assert.NoError(t, l.WithLostNodes(m, lost, t0).Check(n2), name)
 	}
 }
+
+func TestMembershipChangeKeepsTheRemainingNodes(t *testing.T) {
+	l := List{}.WithMembership(Membership{"c", 5, 0, []string{"n1", "n2"}}, t0)
+	changed := l.WithMembership(Membership{"c", 6, 0, []string{"n1", "n3"}}, t0)
+	for name, revoked := range map[string]bool{"n1": false, "n2": true, "n3": false} {
+		assert.Equal(t, revoked, changed.Check(Certificate{Node, name, "1", t0}) != nil, name)
+	}
+}
+
+// The membership decides which nodes may use the client and admin ports.
+func TestVersionsOfAnotherClusterAreNotCompared(t *testing.T) {
+	l := List{Membership: Membership{"c", 5, 0, []string{"n1"}}}
+	assert.Equal(t, l.Membership, List{}.Merge(l).Membership)
+	assert.Equal(t, l.Membership, l.Merge(List{Membership: Membership{"d", 6, 0, []string{"n2"}}}).Membership)
+	restored := Membership{"d", 1, 0, []string{"n2"}}
+	assert.Equal(t, restored, l.WithMembership(restored, t0).Membership)
+}

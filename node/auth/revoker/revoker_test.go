@@ -15,6 +15,7 @@ import (
 	"baton/node/admin/events"
 	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 	"baton/node/auth/revocation"
 	"baton/store/vfs"
 )
@@ -105,4 +106,12 @@ func TestClientPortsRejectRemovedUsersAndFormerMembers(t *testing.T) {
 			require.Equal(t, accepted, v.CheckClient(c) == nil, "%+v", c)
 		}
 	}
+}
+
+func TestCertificateIssuedAfterARevocationIsAccepted(t *testing.T) {
+	authority := certstest.Authority(t, "prod", time.Now())
+	v := New(Config{Events: events.New("n1", 8, nil), CloseRejected: func() {}, OnChange: func() {}})
+	revokedAt := time.Now().Add(-time.Millisecond)
+	v.apply(revocation.List{Entries: []revocation.Entry{{Kind: revocation.User, Name: "ann", RevokedAt: revokedAt}}})
+	require.NoError(t, v.CheckClient(certstest.Keys(t, authority, certs.User, "ann").Describe()))
 }
