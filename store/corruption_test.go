@@ -469,3 +469,39 @@ func TestVerifyFilesOfAnOpenStore(t *testing.T) {
 		require.NoError(t, disk.Rename(path+".moved", path))
 	}
 }
+
+// A batch with an unwritten sector looks like a torn write, but a later batch states that it was committed.
+func TestTornCommittedBatchIsCutOnlyIfAPeerHasACopy(t *testing.T) {
+	const sector, flushMarks = 512, 3072 // flushMarks is an offset in the segment header
+	killed, at := killedStore(t, 3, 3000)
+	require.NoError(t, killed.Remove("/data/"+store.MarkFile))
+	path := segmentPaths(t, killed, "/data/log")[0]
+	editFile(t, killed, path, func(b []byte) []byte {
+		clear(b[flushMarks:wal.SegmentHeaderSize])
+		return b
+	})
+	flipped := killed.Clone()
+	flipBit(t, flipped, at[1]+1000)
+	editFile(t, killed, path, func(b []byte) []byte {
+		start := wal.SegmentHeaderSize + (at[1]+1000)/sector*sector
+		clear(b[start : start+sector])
+		return b
+	})
+
+	single := memberConfig(killed.Clone())
+	single.Quarantine = false
+	before := vfstest.Content(t, single.FS, path)
+	_, err := store.Open(single)
+	require.ErrorAs(t, err, new(*wal.CorruptionError))
+	require.True(t, before == vfstest.Content(t, single.FS, path), "the log was changed")
+
+	member := openStore(t, memberConfig(killed.Clone()))
+	require.Empty(t, member.Recovered().Quarantined)
+	require.Equal(t, at[1], member.Log().Positions().Append)
+	require.Equal(t, endOf(at[2]), member.Meta().Loss.Known)
+
+	single.FS, single.DurableCommits = killed, false // a commit then does not imply a flush
+	require.Zero(t, openStore(t, single).Meta().Loss.Known)
+
+	require.NotEmpty(t, openStore(t, memberConfig(flipped)).Recovered().Quarantined, "a corrupt batch is no torn write")
+}

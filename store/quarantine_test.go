@@ -12,6 +12,7 @@ import (
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
+	"baton/store/vfs/vfstest"
 )
 
 // TestQuarantineWaitsForSpareCreation covers corruption that is detected while the log is creating
@@ -49,4 +50,18 @@ func TestQuarantineWaitsForSpareCreation(t *testing.T) {
 	moved, err := filepath.Glob(filepath.Join(cfg.Dir, "damaged-1", "*.log"))
 	require.NoError(t, err)
 	require.Equal(t, len(logs), len(moved))
+}
+
+func TestQuarantineKeepsTheEarlierLogs(t *testing.T) {
+	disk := vfstest.NewMem()
+	s := openStore(t, memberConfig(disk))
+	require.NoError(t, disk.Mkdir("/data/damaged-7.copy"))
+	for _, want := range []string{"/data/damaged-1", "/data/damaged-2"} {
+		fill(t, s, 1, 3)
+		moved, err := s.Quarantine(false)
+		require.NoError(t, err)
+		require.Equal(t, want, moved)
+		require.NotEmpty(t, segmentPaths(t, disk, "/data/damaged-1"))
+		require.Zero(t, s.Log().Positions().Append)
+	}
 }

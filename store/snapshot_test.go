@@ -311,3 +311,24 @@ func afterCrash(t *testing.T, where string, disk *vfstest.Mem, oldLog, newLog []
 	require.NoError(t, s.Apply(snap.Manifest().End, nil), where)
 	return which
 }
+
+func TestRefusedSnapshotDoesNotReplaceTheLog(t *testing.T) {
+	s := openOnDisk(t)
+	require.NoError(t, s.SetIdentity("c1", "n2"))
+	fill(t, s, 2, 3)
+	before := logBytes(t, s)
+	require.ErrorIs(t, s.Install(), snapshot.ErrIncomplete)
+
+	snap := makeSnapshot(t, senderStore(t))
+	r, err := s.Receive(snap.Manifest())
+	require.NoError(t, err)
+	_, err = copyAll(r, snap, 1000)
+	require.NoError(t, err)
+	s.MeasureSpace()
+	huge := snap.Manifest()
+	huge.End += 1 << 30
+	_, err = s.Receive(huge)
+	require.ErrorIs(t, err, snapshot.ErrTooLarge)
+	require.ErrorIs(t, s.Install(), snapshot.ErrIncomplete, "the earlier snapshot was removed")
+	require.Equal(t, before, logBytes(t, s))
+}
