@@ -228,3 +228,25 @@ func TestConfirmedSendWithoutMemoryEndsWithItsConnection(t *testing.T) {
 		require.Equal(t, 1, log.Depth("q"))
 	})
 }
+
+func TestRefusedSendClosesAConsumerUnlessItsThreadGetsTheError(t *testing.T) {
+	for synchronous, evictions := range map[bool]int{true: 0, false: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFullOutput(t, "10s")
+			f.worker.sess.JMS.SetSource(1, synchronous)
+			f.worker.sess.SendFailed(broker.ErrBusy)
+			f.worker.sess.SendFailed(broker.ErrBusy)
+			require.Len(t, f.worker.evictions(), evictions)
+		})
+	}
+}
+
+func TestFinishFailsIfASendOfADepartedClientStillWaits(t *testing.T) {
+	withFullDisk(t, func(f *fullDisk) {
+		p := attach(f, f.b)
+		require.NoError(f, unansweredSends["send"](p.sess))
+		p.sess.Depart()
+		require.ErrorIs(f, p.sess.Finish(), broker.ErrClosed)
+		f.requireWaits(1)
+	})
+}
