@@ -29,8 +29,8 @@ func (r Report) Text() string {
 	duration := r.To.Sub(r.From).Round(time.Second)
 	fmt.Fprintf(&b, "%s  %s (%v)  final state: %s\n", r.Cluster, r.period(), duration, r.Health)
 	r.writeProblems(&b)
-	r.writeTimeline(&b)
 	r.writeMessages(&b)
+	r.writeTimeline(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Text())
 	}
@@ -169,8 +169,8 @@ func (r Report) Markdown() string {
 	for _, p := range r.warnings() {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
-	r.writeTimelineMarkdown(&b)
 	r.writeMessagesMarkdown(&b)
+	r.writeTimelineMarkdown(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())
 	}

@@ -50,4 +50,7 @@ func TestTimelineHasOneOrderOfTime(t *testing.T) {
 		require.Contains(t, r.Markdown(), want)
 	}
 	require.Contains(t, r.Text(), "  2026-05-14\n  00:01:00.000  failover  kill n1: 1.00 s outage")
+	for _, text := range []string{r.Text(), r.Markdown()} {
+		require.Regexp(t, `(?s)Messages since.*Timeline`, text, "a long timeline must not hide the number of lost messages")
+	}
 }
