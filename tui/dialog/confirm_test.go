@@ -69,3 +69,15 @@ func TestPromptSubmitsNoPartOfAnInput(t *testing.T) {
 	require.True(t, press(prompt(), typed("orders.old"), enterKey))
 	require.Equal(t, []string{"orders"}, submitted)
 }
+
+func TestWordDeletionOnTheLastCharacter(t *testing.T) {
+	for _, key := range []tea.KeyMsg{
+		{Type: tea.KeyRunes, Runes: []rune("d"), Alt: true},
+		{Type: tea.KeyDelete, Alt: true},
+	} {
+		input := NewInput("orders", 10)
+		input.HandleKey(tea.KeyMsg{Type: tea.KeyLeft})
+		input.HandleKey(key)
+		require.Equal(t, "order", input.Text(), key.String())
+	}
+}

@@ -49,6 +49,10 @@ func (i *Input) HandleKey(key tea.KeyMsg) {
 		i.handleText(string(key.Runes), key.Paste)
 		return
 	}
+	deletesNextWord := slices.Contains(i.editor.KeyMap.DeleteWordForward.Keys(), key.String())
+	if deletesNextWord && i.editor.Position() == len(i.text)-1 { // textinput would read beyond the last character
+		key = tea.KeyMsg{Type: tea.KeyDelete}
+	}
 	i.editor, _ = i.editor.Update(key) // ignore the returned command, which only blinks the cursor
 	deleted := len(i.text) - utf8.RuneCountInString(i.editor.Value())
 	switch {
