@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ type fakeNode struct {
 	status adminapi.Status
 	queues []adminapi.Queue
 	events []adminapi.Event
+	blocks []adminapi.Block
 	hang   bool
 	deny   bool // the node rejects status requests
 	// queuesGate, if not nil, delays each queue list until the channel is closed.
@@ -114,6 +116,16 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 			case <-time.After(5 * time.Millisecond):
 			}
 		}
+	})
+	mux.HandleFunc("GET /v1/blocks", func(w http.ResponseWriter, r *http.Request) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		_ = json.NewEncoder(w).Encode(n.blocks)
+	})
+	mux.HandleFunc("DELETE /v1/blocks/{id}", func(w http.ResponseWriter, r *http.Request) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.blocks = slices.DeleteFunc(n.blocks, func(b adminapi.Block) bool { return fmt.Sprint(b.ID) == r.PathValue("id") })
 	})
 	mux.HandleFunc("POST /", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
@@ -503,6 +515,24 @@ func TestAttachedActionsUseAdminAPI(t *testing.T) {
 	wait("n3 stops", func(s *data.Snapshot) bool { return s.NodeByID("n3").Status.Stopping })
 	require.ErrorContains(t, src.Do(t.Context(), "stop", "n2"), "run: baton node stop n2 --force")
 	require.Empty(t, ns[1].posts)
+}
+
+func TestUnblockLeavesAnotherBlockWithTheSameID(t *testing.T) {
+	ns, cfg := threeNodes(t)
+	src, wait := watch(t, cfg)
+	ended := adminapi.Block{ID: 1, Remote: "10.0.0.1:1", ClientID: "shop"} // a block of an earlier leader
+	other := adminapi.Block{ID: 1, Remote: "10.0.0.2:2", ClientID: "bank"}
+	active := adminapi.Block{ID: 2, Remote: "10.0.0.3:3", ClientID: "mail"}
+	ns[0].set(func(n *fakeNode) { n.blocks = []adminapi.Block{other, active} })
+
+	var result string
+	wait("the leader answers", func(*data.Snapshot) bool {
+		var err error
+		result, err = src.Unblock(t.Context(), []adminapi.Block{ended, active})
+		return err == nil
+	})
+	ns[0].set(func(n *fakeNode) { require.Equal(t, []adminapi.Block{other}, n.blocks) })
+	require.Equal(t, "lifted the block on "+active.Scope().String()+"; 1 block had already ended", result)
 }
 
 func TestConfigValidation(t *testing.T) {
