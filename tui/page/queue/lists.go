@@ -112,7 +112,7 @@ func (p *Page) transferActions(cursor *page.Cursor, targets func() operation.Mes
 			Label:   "move",
 			Help:    "move the messages to another queue",
 			Mutates: true,
-			Run:     func() tea.Cmd { return p.promptMove(targets(), p.updateMarksAfter(cursor)) },
+			Run:     func() tea.Cmd { return p.promptMove(targets(), cursor.AllMatches(), p.updateMarksAfter(cursor)) },
 		},
 		{
 			Keys:     []string{"R"},
@@ -167,13 +167,16 @@ func (p *Page) setPaused(queues []string, paused bool) tea.Cmd {
 	return p.ctx.ConfirmPlan(plan, p.reloadAfter)
 }
 
-// promptMove asks for a target queue, and then for confirmation.
-func (p *Page) promptMove(m operation.Messages, done page.Done) tea.Cmd {
+// promptMove asks for a target queue, and then for confirmation. all is the mark that m describes, or nil.
+func (p *Page) promptMove(m operation.Messages, all *page.AllMatches, done page.Done) tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{
 		Title: "move messages",
 		Input: dialog.NewInput("", maxInputLength),
 		Text:  "Enter the target queue. Leave empty to return dead letters to their origins. A question with the count follows.",
 		OnSubmit: func(text string) tea.Cmd {
+			if all != nil { // an action that has ended during the prompt may have set the bound
+				m.End = all.End
+			}
 			if text = strings.TrimSpace(text); text == "" {
 				return p.ctx.Ask("retry dead letters", operation.Retry(m), done)
 			}

@@ -150,6 +150,22 @@ func TestAllMatchesKeepTheBoundOfTheFirstAction(t *testing.T) {
 	require.Empty(t, cursor.TargetKeys(), "a repeated key must not delete the selected message")
 }
 
+func TestMoveKeepsTheBoundOfASaveThatEndsDuringItsPrompt(t *testing.T) {
+	d, _ := startWithQueues(t)
+	p := Screen.New(d.Context).(*Page)
+	press := func(key string) tea.Cmd {
+		b, _ := p.KeyMap().Find(key)
+		return d.Context.Run(b)
+	}
+	p.Update(p.openQueue("orders", "")())
+	press("*")
+	save := press("w")
+	press("M")
+	d.Send(save(), "held", "enter")
+	require.NotNil(t, p.cursor.AllMatches().End)
+	require.Contains(t, d.View(), "Messages that have arrived since the first action on these marks are kept.")
+}
+
 // pagedSchedules returns its pages by the position that precedes them.
 type pagedSchedules struct {
 	pagetest.Queues
