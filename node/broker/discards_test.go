@@ -124,3 +124,40 @@ func TestNewLeaderKnowsThatSomeWaitingSendsWereStored(t *testing.T) {
 		requireDiscarded(t, log.Broker(t), 10-int(stored), true)
 	})
 }
+
+func TestNewLeaderCountsTheSendsThatWaitedAtALogWithOnlyItsReserve(t *testing.T) {
+	withFullDisk(t, func(f *fullDisk) {
+		f.log.AcceptOnlyUrgent(true)
+		before := len(f.log.Raw())
+		script := attach(f, f.b)
+		for range 100 {
+			script.sendMany(queueNamed("q"), 1, 10)
+			batontest.AdvanceClock(5 * time.Second)
+		}
+		require.Len(f, f.log.Raw()[before:], 6, "each note uses the reserve, so the count must double between two")
+		for range 3 { // each later leader has the same count
+			f.b.Close()
+			f.b = f.log.Broker(f.T)
+			requireDiscarded(f.T, f.b, 63, true)
+			batontest.AdvanceClock(5 * time.Second)
+		}
+		require.Len(f, f.log.Raw()[before:], 6, "a leader change uses no reserve")
+	})
+}
+
+func TestNoteInTheReserveEndsWhenTheDiskHasSpace(t *testing.T) {
+	withFullDisk(t, func(f *fullDisk) {
+		f.log.AcceptOnlyUrgent(true)
+		before := len(f.log.Notes())
+		attach(f, f.b).sendMany(queueNamed("q"), 2, 10)
+		batontest.AdvanceClock(5 * time.Second)
+		require.Len(f, f.log.Notes(), before+1)
+
+		f.log.AcceptOnlyUrgent(false)
+		f.free()
+		batontest.AdvanceClock(5 * time.Second)
+		require.Len(f, f.log.Notes(), before)
+		f.b.Close()
+		requireDiscarded(f.T, f.log.Broker(f.T), 0, false)
+	})
+}

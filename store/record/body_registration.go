@@ -9,7 +9,7 @@ type Note struct {
 	Removed    bool // the record removes the note
 }
 
-// UrgentNotePrefix starts the key of a note that consumers wait for; see [Record.Urgent]. Earlier builds store such a
+// UrgentNotePrefix starts the key of a note that a full disk must not refuse; see [Record.Urgent]. Earlier builds store such a
 // note like any other.
 const UrgentNotePrefix = "\x00!"
 

@@ -38,6 +38,7 @@ type Log struct {
 	epoch      record.Epoch // number of calls of Broker; guarded by apply
 	held       bool
 	fault      error // if set, every proposal fails with this error
+	onlyUrgent bool  // the disk is full
 	waiting    []heldProposal
 	proposed   int
 	end        record.Position
@@ -146,6 +147,13 @@ func (l *Log) FailProposals(err error) {
 	l.fault = err
 }
 
+// AcceptOnlyUrgent sets whether the log has only its reserve. Proposals that are not urgent then fail with broker.ErrDiskFull.
+func (l *Log) AcceptOnlyUrgent(only bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.onlyUrgent = only
+}
+
 // FailReads makes message reads and index scans return the given errors.
 func (l *Log) FailReads(message, scan error) {
 	l.mu.Lock()
@@ -212,6 +220,9 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.mu.Lock()
 	l.proposed++
 	fault := l.fault
+	if l.onlyUrgent && !b.Urgent() {
+		fault = broker.ErrDiskFull
+	}
 	held := l.held && b.Err() == nil
 	delayApply := l.delayApply
 	delayedErr := l.delayedErr

@@ -3,14 +3,19 @@
 //
 // A leader that ends takes its waiting sends with it, and may have no time to count them. It therefore keeps their number
 // in a note. Its successor adds that number to the count, as a lower bound.
+//
+// A log that has only its reserve refuses that note. The leader then writes a lower bound to an urgent note, which takes
+// precedence until the next ordinary note removes it. A note frees no space, so the bound must double between two writes.
 package discards
 
 import (
 	"encoding/json"
+	"errors"
 	"sync"
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/broker/internal/brokererr"
 	"baton/node/broker/internal/notes"
 	"baton/node/broker/internal/proposal"
 	"baton/node/broker/internal/term"
@@ -32,11 +37,24 @@ type state struct {
 	Waiting int   `json:"waiting,omitzero"`
 }
 
+// total returns the number of sends that a successor would report.
+func (s state) total() int { return s.Sends + s.Waiting }
+
+// encode returns the value of the note, which is empty for the zero state.
+func (s state) encode() string {
+	if s == (state{}) {
+		return ""
+	}
+	value, _ := json.Marshal(s) // cannot fail
+	return string(value)
+}
+
 // A Meter counts for one leadership term. It is safe for concurrent use, and no method blocks.
 type Meter struct {
 	term    *term.Term
 	changed chan struct{} // capacity 1
 	drained chan struct{} // fewer sends wait than the note says; capacity 1
+	bound   int           // total of the urgent note, or 0 if there is none; owned by Run
 
 	mu      sync.Mutex
 	current state
@@ -46,8 +64,14 @@ type Meter struct {
 // Load returns a meter that continues the count of the previous leader. The caller must call Run.
 func Load(t *term.Term) *Meter {
 	m := &Meter{term: t, changed: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
-	note := notes.Discards.Load(t.Store().Index())[""]
+	note, isUrgent := notes.UrgentDiscards.Load(t.Store().Index())[""]
+	if !isUrgent {
+		note = notes.Discards.Load(t.Store().Index())[""]
+	}
 	_ = json.Unmarshal([]byte(note.Value), &m.noted) // without a note, nothing was discarded
+	if isUrgent {
+		m.bound = m.noted.total()
+	}
 	m.current = m.noted
 	if waiting := m.noted.Waiting; waiting > 0 {
 		m.EndWait(waiting, true)
@@ -154,13 +178,35 @@ func (m *Meter) writeNote() {
 		return
 	}
 
-	var value []byte
-	if next != (state{}) {
-		value, _ = json.Marshal(next) // cannot fail
+	p := &proposal.Proposal{}
+	notes.Discards.Set(p, "", next.encode())
+	if m.bound > 0 {
+		notes.UrgentDiscards.Set(p, "", "")
+	}
+	o := m.term.CommitBackground(p)
+	if o.End == proposal.Committed {
+		m.bound = 0
+	}
+	if o.End != proposal.Refused || o.Permanent {
+		return
+	}
+	next.AtLeast = true
+	if errors.Is(o.Why, brokererr.ErrDiskFull) && m.writeBound(next) {
+		previous = next
+	}
+	m.update(func(*state) { m.noted = previous })
+}
+
+// writeBound stores s in the urgent note if its total has more than doubled. It reports whether it did.
+func (m *Meter) writeBound(s state) bool {
+	if s.total() <= 2*m.bound {
+		return false
 	}
 	p := &proposal.Proposal{}
-	notes.Discards.Set(p, "", string(value))
-	if o := m.term.CommitBackground(p); o.End == proposal.Refused && !o.Permanent {
-		m.update(func(*state) { m.noted = previous })
+	notes.UrgentDiscards.Set(p, "", s.encode())
+	if m.term.CommitBackground(p).End != proposal.Committed {
+		return false
 	}
+	m.bound = s.total()
+	return true
 }

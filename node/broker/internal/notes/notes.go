@@ -17,11 +17,12 @@ import (
 // A Kind is the part of the keys that one feature owns. Its value is stored, so it must not change.
 type Kind string
 
-// Kinds of notes.
+// Kinds of notes. The keys of a kind with an exclamation mark start with [record.UrgentNotePrefix].
 const (
-	Discards Kind = "discards"
-	Marks    Kind = "!marks" // the keys start with [record.UrgentNotePrefix]
-	Resume   Kind = "resume"
+	Discards       Kind = "discards"
+	UrgentDiscards Kind = "!discards"
+	Marks          Kind = "!marks"
+	Resume         Kind = "resume"
 )
 
 const separator = "\x00"
