@@ -148,13 +148,18 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	// The two running nodes have written over 140 MiB. They delete old segments in the background.
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		var used int64
-		require.NoError(t, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, _ error) error {
+		usedByDir := map[string]int64{}
+		require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
 			if info, err := d.Info(); err == nil { // a node may delete the file meanwhile
 				used += info.Size()
+				usedByDir[filepath.Dir(path)] += info.Size()
 			}
 			return nil
 		}))
 		require.Less(t, used, int64(120<<20))
+		for path, size := range usedByDir {
+			require.Less(t, size, int64(57<<20), "%s exceeds the budget of a leader's log", path)
+		}
 	}, patience, 100*time.Millisecond)
 
 	require.NoError(t, demo.cmd.Process.Signal(os.Interrupt))

@@ -11,7 +11,8 @@ import (
 
 // Disk budget of a demo, in bytes. A demo with three nodes stays below 300 MiB:
 //
-//	write-ahead log  3 x 50 MiB  four times defaultStoreLimit or minDedupBytes, and one segment
+//	write-ahead log  3 x 44 MiB  minDedupBytes, and six segments that are obsolete or preallocated
+//	lagging member   12 MiB      the leader keeps demoRetainBytes instead of two obsolete segments
 //	index            3 x 25 MiB  two journals and the tables of goleveldb
 //	log files        5 x 2 MiB   each file and its predecessor
 //	recording        32 MiB
@@ -27,7 +28,7 @@ const (
 	demoRecordingMax  = 32 << 20
 
 	// Bounds of the log that is retained for deduplication. Only a heavy workload exceeds the minimum.
-	minDedupBytes = 40 << 20
+	minDedupBytes = 32 << 20
 	maxDedupBytes = 4 << 30
 )
 
