@@ -107,6 +107,9 @@ func (s *Sim) randomizeConfig() {
 		faults = s.swarmForMix(mix, faults)
 	}
 	s.strict = s.cfg.Policy.RequiresQuorum()
+	if faults.latency { // the clients never wait, so one window must hold their load of the longest round trip
+		faults.window = 2000
+	}
 	s.swarm = faults
 	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, faults)
 }
