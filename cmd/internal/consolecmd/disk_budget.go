@@ -18,6 +18,7 @@ import (
 //	recording        32 MiB
 //	other files      15 MiB      ZooKeeper, audit logs and disk reserves
 //
+// A backlog near the store limit can extend a log to 60 MiB before compaction copies it.
 // No limit discards a message. At the store limit, the producers wait.
 const (
 	defaultStoreLimit = 12 << 20
