@@ -107,7 +107,7 @@ func (s *Sim) randomizeConfig() {
 		faults = s.swarmForMix(mix, faults)
 	}
 	s.strict = s.cfg.Policy.RequiresQuorum()
-	if faults.latency { // the clients never wait, so one window must hold their load of the longest round trip
+	if faults.latency { // the clients never wait, so the window must hold what they send during one round trip
 		faults.window = 2000
 	}
 	s.swarm = faults
