@@ -142,9 +142,10 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.Zero(t, stored())
 
 	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{
-		ConsumerID:   c.ConsumerID(1),
-		PrefetchSize: messages + 1,
-		Destination:  openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"},
+		ConsumerID:    c.ConsumerID(1),
+		PrefetchSize:  messages + 1,
+		DispatchAsync: true, // otherwise ActiveMQ reads no acknowledgement while it writes a delivery
+		Destination:   openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"},
 	}, nil))
 	got := map[string]int{}
 	for range messages {

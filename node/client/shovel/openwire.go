@@ -87,22 +87,6 @@ func (e *Endpoint) awaitRetry(ctx context.Context, err error, failures int) erro
 	return nil
 }
 
-// firstError holds the first error response to an asynchronous command.
-type firstError chan error
-
-// recordAs returns a response callback that records the first refusal as "cannot ACTION: REASON". The
-// callback ignores connection errors.
-func (r firstError) recordAs(action string) func(error) {
-	return func(err error) {
-		if errors.Is(err, openwireclient.ErrRefused) {
-			select {
-			case r <- fmt.Errorf("cannot %s: %w", action, err):
-			default:
-			}
-		}
-	}
-}
-
 func queueNamed(name string) openwire.Destination {
 	return openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: name}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -33,21 +34,22 @@ type OpenWireSource struct {
 	probes map[string]probeResult // results of the probes sent to ActiveMQ, by topic
 }
 
+// A sourceConn is the connection of an OpenWireSource. It requests no response while it consumes.
+// ActiveMQ reads no command while a response waits behind deliveries, so the acknowledgements would
+// overflow its receive buffer. Linux can then drop the segments of both directions indefinitely.
 type sourceConn struct {
 	*openwireclient.Client
 	since      time.Time
 	deliveries chan *openwire.MessageDispatch // the channel is unbuffered, so TCP flow control bounds memory
 	closing    chan struct{}                  // deliveries are discarded after this channel is closed
-	refused    firstError
 }
 
 // connect opens s.conn and creates one consumer for each selected queue, including ActiveMQ's wildcard
-// queues. It does not wait for the responses; awaitBatch reports a refusal.
+// queues.
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	c := &sourceConn{
 		deliveries: make(chan *openwire.MessageDispatch),
 		closing:    make(chan struct{}),
-		refused:    make(firstError, 1),
 	}
 	c.Client, err = s.dial(ctx, c.handleDelivery)
 	if err != nil {
@@ -60,18 +62,35 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 		queues = append(queues, s.findWildcardQueues(ctx)...)
 	}
 	slices.Sort(queues)
-	for i, queue := range slices.Compact(queues) {
+	queues = slices.Compact(queues)
+	for i, queue := range queues {
+		err := s.withDeadline(ctx, c.Client, func(ctx context.Context) error { return c.tryConsumer(ctx, int64(i+1), queue) })
+		if err != nil {
+			return err
+		}
+	}
+	for i, queue := range queues {
 		err := c.SendAsync(&openwire.ConsumerInfo{
-			ConsumerID:    c.ConsumerID(int64(i + 1)),
+			ConsumerID:    c.ConsumerID(int64(len(queues) + i + 1)),
 			PrefetchSize:  2 * openwireBatch,
 			DispatchAsync: true,
 			Destination:   queueNamed(queue),
-		}, c.refused.recordAs("consume from "+queue))
+		}, nil)
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// tryConsumer returns an error if the broker refuses a consumer for the queue. It creates and removes
+// consumer number n, which has no prefetch and therefore receives nothing.
+func (c *sourceConn) tryConsumer(ctx context.Context, n int64, queue string) error {
+	id := c.ConsumerID(n)
+	if err := c.Request(ctx, &openwire.ConsumerInfo{ConsumerID: id, Destination: queueNamed(queue)}); err != nil {
+		return fmt.Errorf("cannot consume from %s: %w", queue, err)
+	}
+	return c.SendAsync(&openwire.RemoveInfo{ObjectID: &id}, nil)
 }
 
 // handleDelivery passes a delivery to awaitBatch. It copies the byte slices, which are valid only during
@@ -151,7 +170,6 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 			}
 		case <-idle:
 			return nil, nil
-		case err = <-c.refused:
 		case <-c.Done():
 			err = c.Err()
 		case <-ctx.Done():
@@ -193,17 +211,13 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 	return OpenWireCopy{Key: key, Queue: queue, Message: d}
 }
 
-// Ack implements [Source]. It does not wait for the broker's response, which may be queued behind
-// further deliveries. A later Receive reports an error response.
+// Ack implements [Source]. It requests no response. If the broker reports an error, a later Receive
+// reconnects, and returns the copies again.
 func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	c := s.conn
 	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
-		for i, stored := range copies {
-			var onResponse func(error)
-			if i == len(copies)-1 { // request only one response per batch, because each costs ActiveMQ a journal sync
-				onResponse = c.refused.recordAs("acknowledge messages that the target has stored")
-			}
-			if err := c.SendAsync(openwireclient.AckOf(stored.Message), onResponse); err != nil {
+		for _, stored := range copies {
+			if err := c.SendAsync(openwireclient.AckOf(stored.Message), nil); err != nil {
 				return err
 			}
 		}

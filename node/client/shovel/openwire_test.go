@@ -3,6 +3,7 @@ package shovel
 import (
 	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,9 +20,10 @@ import (
 type fixedOpenWire struct {
 	provider, id string
 	messages     []*openwire.Message
-	refuses      string // a request to which the broker responds with an exception
+	refuses      string // a request, or "consume QUEUE", to which the broker responds with an exception
 
-	requests chan string // "begin", "commit", "send ID" and "ack ID"
+	requests    chan string  // "begin", "commit", "send ID" and "ack ID"
+	interleaved atomic.Int64 // responses that followed a delivery on their connection
 }
 
 func (b *fixedOpenWire) serve(conn net.Conn) {
@@ -31,13 +33,19 @@ func (b *fixedOpenWire) serve(conn net.Conn) {
 	write(&openwire.BrokerInfo{BrokerID: openwire.BrokerID{Value: b.id}})
 	commands := openwire.NewDecoder(conn)
 	commands.Limit(1 << 20)
+	delivered := false
 	for cmd, err := commands.Next(); err == nil; cmd, err = commands.Next() {
-		request := ""
+		request, refused := "", false
 		switch c := cmd.(type) {
 		case *openwire.WireFormatInfo:
 			continue
 		case *openwire.ConsumerInfo:
+			refused = b.refuses == "consume "+c.Destination.PhysicalName
+			if refused || c.PrefetchSize == 0 {
+				break
+			}
 			for _, m := range b.messages {
+				delivered = true
 				write(&openwire.MessageDispatch{ConsumerID: c.ConsumerID, Destination: c.Destination, Message: m})
 			}
 		case *openwire.TransactionInfo:
@@ -49,13 +57,20 @@ func (b *fixedOpenWire) serve(conn net.Conn) {
 		}
 		if request != "" {
 			b.requests <- request
+			refused = request == b.refuses
 		}
-		switch id := cmd.Base().CommandID; {
-		case !cmd.Base().ResponseRequired:
-		case request != "" && request == b.refuses:
-			write(&openwire.ExceptionResponse{CorrelationID: id, Exception: openwire.Throwable{Class: "E", Message: "refused"}})
-		default:
-			write(&openwire.Response{CorrelationID: id})
+		base := cmd.Base()
+		if delivered && base.ResponseRequired {
+			b.interleaved.Add(1)
+		}
+		exception := openwire.Throwable{Class: "E", Message: "refused"}
+		switch {
+		case refused && base.ResponseRequired:
+			write(&openwire.ExceptionResponse{CorrelationID: base.CommandID, Exception: exception})
+		case refused:
+			write(&openwire.ConnectionError{Exception: exception})
+		case base.ResponseRequired:
+			write(&openwire.Response{CorrelationID: base.CommandID})
 		}
 	}
 }
@@ -83,7 +98,7 @@ func TestOpenWireSourceAcknowledgesOnlyProbesAndStoredCopies(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		probe, lookalike := bytesMessage("probe"), bytesMessage("c")
 		probe.JmsType, probe.Content, lookalike.JmsType = new(probeType), nil, new(probeType)
-		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a"), probe, bytesMessage("b"), lookalike}, refuses: "ack c"}
+		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a"), probe, bytesMessage("b"), lookalike}}
 		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q"}}
 		defer source.Close()
 		batch := receive(t, source, 3)
@@ -97,8 +112,43 @@ func TestOpenWireSourceAcknowledgesOnlyProbesAndStoredCopies(t *testing.T) {
 		require.Equal(t, batch[0].Key, redelivered[0].Key)
 		require.NoError(t, source.Ack(t.Context(), redelivered[1:]))
 		require.Equal(t, []string{"ack probe", "ack b", "ack c"}, b.received())
+	})
+}
+
+// ActiveMQ reads no acknowledgement while a response waits behind deliveries.
+func TestOpenWireSourceRequestsNoResponseDuringDeliveries(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}}
+		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q", "r"}}
+		defer source.Close()
+		require.NoError(t, source.Ack(t.Context(), receive(t, source, 2)))
+		require.Equal(t, []string{"ack a", "ack a"}, b.received())
+		require.Zero(t, b.interleaved.Load())
+	})
+}
+
+func TestOpenWireSourceReportsARefusedQueue(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}, refuses: "consume r"}
+		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q", "r"}}
+		defer source.Close()
+		batch, err := source.Receive(t.Context(), time.Second)
+		require.ErrorIs(t, err, openwireclient.ErrRefused)
+		require.ErrorContains(t, err, "cannot consume from r")
+		require.Empty(t, batch)
+	})
+}
+
+func TestOpenWireSourceReportsALastingRefusalOfAnAcknowledgement(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}, refuses: "ack a"}
+		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q"}}
+		defer source.Close()
+		for range reconnectLimit {
+			require.NoError(t, source.Ack(t.Context(), receive(t, source, 1)))
+		}
 		_, err := source.Receive(t.Context(), time.Second)
-		require.ErrorContains(t, err, "cannot acknowledge")
+		require.ErrorContains(t, err, "the broker reported an error: refused")
 	})
 }
 
