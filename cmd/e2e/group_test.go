@@ -63,16 +63,17 @@ func TestLeaderInTheMinority(t *testing.T) {
 	}
 	await("the cluster is healthy", healthy)
 	old := state.Leader
-	await("the load runs", func() bool { return status(old).Counters.Enqueued > 0 })
+	// A replay begins before its fault, so the recording needs frames of the running cluster.
+	await("the load runs", func() bool { return status(old).Counters.Enqueued > 100 })
 
 	// The majority elects a leader. The minority keeps its inner link, but commits nothing.
 	var cut control.Response
 	require.True(t, chaos(&cut, "cut", "leader+follower"))
 	mate := slices.DeleteFunc(fault.Members(cut.Target), func(id string) bool { return id == old })[0]
 	await("the old leader has no quorum", func() bool { return status(old).State == adminapi.StateNoQuorum })
-	commit := status(old).Positions.Commit
+	commit, enqueued := status(old).Positions.Commit, status(old).Counters.Enqueued
 	await("the majority confirms sends", func() bool {
-		return chaos(&state) && state.Leader != "" && state.Leader != old && status(state.Leader).Counters.Enqueued > 300
+		return chaos(&state) && state.Leader != "" && state.Leader != old && status(state.Leader).Counters.Enqueued > enqueued+300
 	})
 	require.False(t, fault.Includes(cut.Target, state.Leader))
 	await("the follower has the uncommitted records of its leader", func() bool {
@@ -82,6 +83,7 @@ func TestLeaderInTheMinority(t *testing.T) {
 	require.Greater(t, status(old).Positions.Append, commit, "the minority has received no send")
 	require.Equal(t, commit, status(old).Positions.Commit)
 
+	healed := time.Now()
 	require.True(t, chaos(new(control.Response), "heal", cut.Target))
 	await("the minority has rejoined", healthy)
 	var kill control.Response
@@ -112,29 +114,34 @@ func TestLeaderInTheMinority(t *testing.T) {
 		return last.Failovers[i]
 	}
 	require.False(t, failoverOf(kill).Compound)
-	checkMinorityInReplay(t, rec, failoverOf(cut), mate)
+	checkMinorityInReplay(t, rec, failoverOf(cut), mate, healed)
 }
 
 // checkMinorityInReplay checks that a follower which was cut off with the old leader takes no part in the replay of
-// the election.
-func checkMinorityInReplay(t *testing.T, frames recording.Frames, run failover.Run, mate string) {
+// the election. The replay can continue after the partition was healed, and that part is not checked.
+func checkMinorityInReplay(t *testing.T, frames recording.Frames, run failover.Run, mate string, healed time.Time) {
 	playback := recording.NewPlayback(frames)
 	playback.ReplayFailover(run, nil)
+	promoted := false
 	for {
 		s, err := playback.Current()
 		require.NoError(t, err)
 		require.NoError(t, diagramtest.Check(s))
+		if s.At.After(healed) {
+			break
+		}
 		n := s.NodeByID(mate)
-		if s.At.After(run.Promoted) {
+		promoted = s.At.After(run.Promoted)
+		if promoted {
 			require.Equal(t, "FOLLOWER follows stale "+run.LeaderBefore, n.StateText())
 			require.Contains(t, s.DescribeSides(), fault.JoinTarget([]string{run.LeaderBefore, mate})+" (no quorum)")
 		} else {
 			require.Contains(t, []data.State{data.StateInSync, data.StateStaleFollower}, n.State, n.StateText())
 		}
 		if !s.Playback.Playing {
-			require.True(t, s.At.After(run.Promoted))
-			return
+			break
 		}
 		playback.Advance(100 * time.Millisecond)
 	}
+	require.True(t, promoted, "the replay has not reached the new leader")
 }
