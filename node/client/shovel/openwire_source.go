@@ -63,11 +63,8 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	}
 	slices.Sort(queues)
 	queues = slices.Compact(queues)
-	for i, queue := range queues {
-		err := s.withDeadline(ctx, c.Client, func(ctx context.Context) error { return c.tryConsumer(ctx, int64(i+1), queue) })
-		if err != nil {
-			return err
-		}
+	if err := s.withDeadline(ctx, c.Client, func(context.Context) error { return c.tryConsumers(queues) }); err != nil {
+		return err
 	}
 	for i, queue := range queues {
 		err := c.SendAsync(&openwire.ConsumerInfo{
@@ -83,14 +80,33 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// tryConsumer returns an error if the broker refuses a consumer for the queue. It creates and removes
-// consumer number n, which has no prefetch and therefore receives nothing.
-func (c *sourceConn) tryConsumer(ctx context.Context, n int64, queue string) error {
-	id := c.ConsumerID(n)
-	if err := c.Request(ctx, &openwire.ConsumerInfo{ConsumerID: id, Destination: queueNamed(queue)}); err != nil {
-		return fmt.Errorf("cannot consume from %s: %w", queue, err)
+// tryConsumers returns an error unless the broker accepts consumers for all queues at once. It creates and
+// removes the consumers with the numbers 1 to len(queues). They have no prefetch and therefore receive nothing.
+func (c *sourceConn) tryConsumers(queues []string) error {
+	responses := make(chan error, len(queues))
+	for i, queue := range queues {
+		info := &openwire.ConsumerInfo{ConsumerID: c.ConsumerID(int64(i + 1)), Destination: queueNamed(queue)}
+		err := c.SendAsync(info, func(err error) {
+			if err != nil {
+				err = fmt.Errorf("cannot consume from %s: %w", queue, err)
+			}
+			responses <- err
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return c.SendAsync(&openwire.RemoveInfo{ObjectID: &id}, nil)
+	for range queues {
+		if err := <-responses; err != nil {
+			return err
+		}
+	}
+	for i := range queues {
+		if err := c.SendAsync(&openwire.RemoveInfo{ObjectID: new(c.ConsumerID(int64(i + 1)))}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // handleDelivery passes a delivery to awaitBatch. It copies the byte slices, which are valid only during

@@ -20,6 +20,7 @@ import (
 type fixedOpenWire struct {
 	provider, id string
 	messages     []*openwire.Message
+	consumersMax int    // limit for the consumers of a connection; 0 means none
 	refuses      string // a request, or "consume QUEUE", to which the broker responds with an exception
 
 	requests    chan string  // "begin", "commit", "send ID" and "ack ID"
@@ -33,14 +34,15 @@ func (b *fixedOpenWire) serve(conn net.Conn) {
 	write(&openwire.BrokerInfo{BrokerID: openwire.BrokerID{Value: b.id}})
 	commands := openwire.NewDecoder(conn)
 	commands.Limit(1 << 20)
-	delivered := false
+	delivered, consumers := false, 0
 	for cmd, err := commands.Next(); err == nil; cmd, err = commands.Next() {
 		request, refused := "", false
 		switch c := cmd.(type) {
 		case *openwire.WireFormatInfo:
 			continue
 		case *openwire.ConsumerInfo:
-			refused = b.refuses == "consume "+c.Destination.PhysicalName
+			consumers++
+			refused = b.refuses == "consume "+c.Destination.PhysicalName || b.consumersMax > 0 && consumers > b.consumersMax
 			if refused || c.PrefetchSize == 0 {
 				break
 			}
@@ -48,6 +50,8 @@ func (b *fixedOpenWire) serve(conn net.Conn) {
 				delivered = true
 				write(&openwire.MessageDispatch{ConsumerID: c.ConsumerID, Destination: c.Destination, Message: m})
 			}
+		case *openwire.RemoveInfo:
+			consumers--
 		case *openwire.TransactionInfo:
 			request = map[int8]string{txBegin: "begin", txCommit: "commit"}[c.Operation]
 		case *openwire.Message:
@@ -118,7 +122,7 @@ func TestOpenWireSourceAcknowledgesOnlyProbesAndStoredCopies(t *testing.T) {
 // ActiveMQ reads no acknowledgement while a response waits behind deliveries.
 func TestOpenWireSourceRequestsNoResponseDuringDeliveries(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}}
+		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}, consumersMax: 2}
 		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q", "r"}}
 		defer source.Close()
 		require.NoError(t, source.Ack(t.Context(), receive(t, source, 2)))
@@ -128,15 +132,17 @@ func TestOpenWireSourceRequestsNoResponseDuringDeliveries(t *testing.T) {
 }
 
 func TestOpenWireSourceReportsARefusedQueue(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		b := &fixedOpenWire{messages: []*openwire.Message{bytesMessage("a")}, refuses: "consume r"}
-		source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q", "r"}}
-		defer source.Close()
-		batch, err := source.Receive(t.Context(), time.Second)
-		require.ErrorIs(t, err, openwireclient.ErrRefused)
-		require.ErrorContains(t, err, "cannot consume from r")
-		require.Empty(t, batch)
-	})
+	for _, b := range []*fixedOpenWire{{refuses: "consume r"}, {consumersMax: 1}} {
+		memnet.Test(t, func(t *testing.T) {
+			b.messages = []*openwire.Message{bytesMessage("a")}
+			source := &OpenWireSource{Endpoint: b.start(t), Queues: []string{"q", "r"}}
+			defer source.Close()
+			batch, err := source.Receive(t.Context(), time.Second)
+			require.ErrorIs(t, err, openwireclient.ErrRefused)
+			require.ErrorContains(t, err, "cannot consume from r")
+			require.Empty(t, batch)
+		})
+	}
 }
 
 func TestOpenWireSourceReportsALastingRefusalOfAnAcknowledgement(t *testing.T) {
