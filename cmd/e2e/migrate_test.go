@@ -187,6 +187,10 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 		require.Equal(t, want, here.contents(t, "twins"))
 	}
 
+	// ActiveMQ delivers an advisory to each new consumer of this pattern.
+	group := migrateOnce(t, there, here.openwire, "Consumer.B.>")
+	require.Equal(t, outcome{stdout: "moved  0\n"}, outcome{stdout: group.stdout, code: group.code}, group.stderr)
+
 	const wildcard = "Consumer.A.VirtualTopic.orders.>"
 	c := dialSTOMP(t, client.Config{Addresses: []string{stomp}})
 	sub, err := c.Subscribe(within(t), "/queue/"+wildcard, client.AckIndividual, 1, func(*client.Message) {})

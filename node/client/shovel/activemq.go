@@ -29,6 +29,7 @@ const (
 	queueAdvisories      = "ActiveMQ.Advisory.Queue"
 	topicAdvisories      = "ActiveMQ.Advisory.Topic"
 	connectionAdvisories = "ActiveMQ.Advisory.Connection"
+	masterAdvisories     = "ActiveMQ.Advisory.MasterBroker"
 	schedulerTopic       = "ActiveMQ.Scheduler.Management"
 	brokerStatistics     = "ActiveMQ.Statistics.Broker"
 
@@ -320,6 +321,13 @@ func summarizeNames(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
+// isArtifact reports whether m exists only because of the migration. That is true of a probe, and of the advisory
+// that ActiveMQ copies to each first consumer of a pattern such as Consumer.A.>. No queue stores that copy.
+func isArtifact(m *openwire.Message) bool {
+	isAdvisory := m.OriginalDestination == topicNamed(masterAdvisories) && destination.IsPattern(m.Destination.PhysicalName)
+	return isAdvisory || isProbe(m)
+}
+
 // countQueue counts the messages of a queue, up to browseLimit.
 func (in *inspector) countQueue(ctx context.Context, queue string) (count int, err error) {
 	browsed := 0
@@ -330,7 +338,7 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 			if d.Message == nil { // the end of the queue
 				return true
 			}
-			if d.Destination.PhysicalName == queue && !isProbe(d.Message) { // the name of a wildcard queue also matches other queues
+			if d.Destination.PhysicalName == queue && !isArtifact(d.Message) { // the name of a wildcard queue also matches other queues
 				count++
 			}
 			browsed++

@@ -168,8 +168,8 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 	return s.awaitRetry(ctx, err, s.failures)
 }
 
-// awaitBatch returns the next deliveries, or none after the given wait. It acknowledges probes and omits
-// them from the batch.
+// awaitBatch returns the next deliveries, or none after the given wait. It acknowledges the messages that
+// satisfy isArtifact, and omits them from the batch.
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	c := s.conn
 	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
@@ -178,8 +178,8 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 		select {
 		case first := <-c.deliveries:
 			for _, d := range collectBatch(first, c.deliveries, openwireBatch, size) {
-				if isProbe(d.Message) {
-					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the probe is redelivered
+				if isArtifact(d.Message) {
+					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the message is redelivered
 				} else {
 					batch = append(batch, c.newCopy(d, targetQueue(d.Destination.PhysicalName)))
 				}

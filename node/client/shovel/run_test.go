@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,6 +87,18 @@ func TestRunAcknowledgesOnlyStoredCopies(t *testing.T) {
 		}
 		require.Equal(t, []string{x.stored, x.acked}, []string{s.stored, s.acked}, name)
 	}
+}
+
+// ActiveMQ delivers the retained messages of a retroactive virtual topic to each new consumer.
+func TestRunEndsIfTheSourceRepeatsStoredCopies(t *testing.T) {
+	left := []adminapi.Backlog{{Messages: 1}}
+	repeats := slices.Repeat(batches{nil, copiesOf("a")}, fruitlessChecksMax)
+	s := &script{batches: slices.Concat(batches{copiesOf("a")}, repeats, batches{copiesOf("b")}, repeats, repeats), left: left}
+	result, err := Run(t.Context(), s, s, Options{})
+	require.NoError(t, err)
+	require.Equal(t, "ab", s.stored)
+	require.Equal(t, left, result.Backlog.Left)
+	require.Len(t, s.batches, len(repeats)-1)
 }
 
 func TestCanceledRunReportsTheBacklogOnRequest(t *testing.T) {

@@ -19,6 +19,10 @@ const (
 	finalWait = 500 * time.Millisecond
 )
 
+// fruitlessChecksMax is how often in a row Run continues after a backlog check although it has stored
+// nothing. A source can deliver the same copies to each new consumer, however often they are acknowledged.
+const fruitlessChecksMax = 3
+
 // ErrAckInDoubt is returned by [Source.Ack] if the source may not have processed the
 // acknowledgements. The source then redelivers the copies that it still holds.
 var ErrAckInDoubt = errors.New("acknowledgement in doubt")
@@ -113,6 +117,8 @@ type shovel[M any] struct {
 	result     Result
 	stored     recentKeys // keys of copies that the target has stored; a redelivery is acknowledged but not stored again
 	ackInDoubt bool       // at least one acknowledgement may have been lost
+
+	fruitlessChecks int // backlog checks since the target last stored a copy
 }
 
 func (s *shovel[M]) countReached() bool {
@@ -168,7 +174,8 @@ func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(backlog.Left) > 0 { // the remaining messages may have just arrived or been requeued
+	s.fruitlessChecks++
+	if len(backlog.Left) > 0 && s.fruitlessChecks <= fruitlessChecksMax { // the messages may have just arrived or been requeued
 		batch, err = s.source.Receive(ctx, finalWait)
 		if err != nil || len(batch) > 0 {
 			return batch, err
@@ -215,6 +222,7 @@ func (s *shovel[M]) transferBatch(storeCtx, ackCtx context.Context, batch []Copy
 func (s *shovel[M]) storeCopies(ctx context.Context, copies []Copy[M]) error {
 	confirmed, err := s.target.Store(ctx, copies)
 	for _, c := range copies[:confirmed] {
+		s.fruitlessChecks = 0
 		s.stored.add(c.Key)
 		s.result.Stored++
 		s.result.ByQueue[c.Queue]++
