@@ -16,6 +16,7 @@ import (
 	"baton/node/client"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
+	"baton/store/sysdep"
 )
 
 // openwireForTest starts an in-process OpenWire broker.
@@ -160,18 +161,51 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.Equal(t, want, got)
 }
 
+// moveBehindDeadConnection checks that a migration does not overtake the messages that the source holds for the
+// connection of an earlier one.
+func moveBehindDeadConnection(t *testing.T, stomp, there string) {
+	here := startBroker(t)
+	send := func(n int) {
+		o := baton(t, strings.Repeat("x\n", n), "send", "ordered", "--uri", stomp, "--window", "100")
+		require.Zero(t, o.code, o.stderr)
+	}
+	send(1)
+	frozen := exec.Command(os.Getenv(builtAs), "queue", "migrate", "--from", there, "--to", here.openwire, "--idle", "0", "ordered")
+	frozen.Env = cleanEnv()
+	require.NoError(t, frozen.Start())
+	kill := func() {
+		_ = frozen.Process.Kill() // fails only if the process has exited
+		_ = frozen.Wait()
+	}
+	defer kill()
+	require.Eventually(t, func() bool { return here.log.Depth("ordered") == 1 }, patience, time.Millisecond)
+	require.NoError(t, frozen.Process.Signal(sysdep.SIGSTOP))
+	const backlog = 1100 // more than the prefetch
+	send(backlog)
+
+	o := migrateOnce(t, there, here.openwire, "ordered")
+	require.Equal(t, 1, o.code, o.stderr)
+	require.Contains(t, o.stderr, "messages are left at the source")
+	require.Equal(t, 1, here.log.Depth("ordered"), "later messages have overtaken")
+	kill()
+	migrateAll(t, there, here.openwire, "ordered")
+	require.Equal(t, 1+backlog, here.log.Depth("ordered"))
+}
+
 func TestMigrate(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	_, there := openwireForTest(t)
-	moveThereAndBack(t, there)
+	there := startBroker(t)
+	moveThereAndBack(t, there.openwire)
+	moveBehindDeadConnection(t, there.stomp, there.openwire)
 }
 
 func TestMigrateActiveMQ(t *testing.T) {
 	batontest.Long(t, "starts ActiveMQ")
 	t.Parallel()
-	_, there := activeMQ(t)
+	stomp, there := activeMQ(t)
 	moveThereAndBack(t, there)
+	moveBehindDeadConnection(t, stomp, there)
 }
 
 func TestMigrateActiveMQEdgeCases(t *testing.T) {

@@ -71,6 +71,7 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 			ConsumerID:    c.ConsumerID(int64(len(queues) + i + 1)),
 			PrefetchSize:  2 * openwireBatch,
 			DispatchAsync: true,
+			Exclusive:     true, // do not overtake the messages that the broker still holds for a dead connection
 			Destination:   queueNamed(queue),
 		}, nil)
 		if err != nil {
