@@ -208,7 +208,22 @@ func (r *pairTrial) checkService(forecast, leader string, injected time.Time) {
 	if promisesSends.MatchString(forecast) {
 		assert.Less(r.t, longestGap(r.clients[leader].times(), injected), noticeableWait, "the producers are affected")
 	}
-	assert.Contains(r.t, winners, r.awaitService(), "another node leads")
+	if !assert.Contains(r.t, winners, r.awaitService(), "another node leads") {
+		r.logEvents(injected)
+	}
+}
+
+// logEvents logs what the nodes have reported since the given time.
+func (r *pairTrial) logEvents(since time.Time) {
+	for _, id := range pairNodes {
+		ctx, cancel := context.WithTimeout(r.t.Context(), noticeableWait)
+		_ = r.admin(id).Events(ctx, 0, func(e adminapi.Event) { // the stream has no end
+			if e.At.After(since) {
+				r.t.Logf("%.3f %s %s", e.At.Sub(since).Seconds(), e.Node, e.Text)
+			}
+		})
+		cancel()
+	}
 }
 
 // longestGap returns the longest time without a round trip, from the given time until now.
@@ -239,9 +254,12 @@ func (r *pairTrial) checkOutage(forecast, leader string, injected time.Time) {
 func (r *pairTrial) status(id string) (adminapi.Status, error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), noticeableWait)
 	defer cancel()
+	return r.admin(id).Status(ctx)
+}
+
+func (r *pairTrial) admin(id string) *adminapi.Client {
 	const adminOffset = 1
-	admin := adminapi.Client{Address: r.address(id, adminOffset)}
-	return admin.Status(ctx)
+	return &adminapi.Client{Address: r.address(id, adminOffset)}
 }
 
 // nodesInLeaderRole returns the IDs of the responding nodes that lead the newest epoch.
