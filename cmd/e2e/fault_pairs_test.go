@@ -193,6 +193,7 @@ var (
 	stopsService  = regexp.MustCompile(`Producers block`)
 	keepsLeader   = regexp.MustCompile(`n\d remains leader`)
 	namesWinners  = regexp.MustCompile(`((?:n\d(?:, | or )?)+) takes over`)
+	awaitsCatchUp = regexp.MustCompile(`Producers wait until n\d has caught up`)
 	electsNone    = regexp.MustCompile(`No leader can be elected`)
 	promisesSends = regexp.MustCompile(`Producers are not affected|the leader keeps serving`)
 )
@@ -208,22 +209,36 @@ func (r *pairTrial) checkService(forecast, leader string, injected time.Time) {
 	if promisesSends.MatchString(forecast) {
 		assert.Less(r.t, longestGap(r.clients[leader].times(), injected), noticeableWait, "the producers are affected")
 	}
-	if !assert.Contains(r.t, winners, r.awaitService(), "another node leads") {
-		r.logEvents(injected)
+	next := r.awaitService()
+	if strings.Contains(winners, next) {
+		return
 	}
+
+	// A forecast covers one election. A second one follows if a throttled follower needs more than the quorum
+	// timeout to catch up with the winner.
+	events := r.eventsSince(injected)
+	if slow := suspectsSlowLeader.FindStringSubmatch(events); slow != nil && awaitsCatchUp.MatchString(forecast) {
+		next = slow[1]
+	}
+	assert.Contains(r.t, winners, next, "another node leads:\n%s", events)
 }
 
-// logEvents logs what the nodes have reported since the given time.
-func (r *pairTrial) logEvents(since time.Time) {
+// suspectsSlowLeader matches the event of a follower whose leader has missed the deadline of a record.
+var suspectsSlowLeader = regexp.MustCompile(`suspects leader (n\d): n\d replicates too slowly`)
+
+// eventsSince returns the events of each node after the given time, one per line.
+func (r *pairTrial) eventsSince(since time.Time) string {
+	var lines strings.Builder
 	for _, id := range pairNodes {
 		ctx, cancel := context.WithTimeout(r.t.Context(), noticeableWait)
 		_ = r.admin(id).Events(ctx, 0, func(e adminapi.Event) { // the stream has no end
 			if e.At.After(since) {
-				r.t.Logf("%.3f %s %s", e.At.Sub(since).Seconds(), e.Node, e.Text)
+				fmt.Fprintf(&lines, "%.3f %s %s\n", e.At.Sub(since).Seconds(), e.Node, e.Text)
 			}
 		})
 		cancel()
 	}
+	return lines.String()
 }
 
 // longestGap returns the longest time without a round trip, from the given time until now.
