@@ -167,7 +167,7 @@ func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 }
 
 // TestChurnDoesNotGrowMemory replaces a node every 20 seconds, and all queues on every poll. Every
-// buffer is full after the first period, so the second period must not add memory or goroutines.
+// buffer is full after the first period, so four more periods must not add memory or goroutines.
 func TestChurnDoesNotGrowMemory(t *testing.T) {
 	batontest.Long(t, "simulates a long run")
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
@@ -190,9 +190,10 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 		}
 		const period = 100 * 20 * time.Second // the log buffer and the event buffer are trimmed twice per period
 		heap, goroutines := churn(period)
-		laterHeap, laterGoroutines := churn(period)
+		laterHeap, laterGoroutines := churn(4 * period)
 		require.Equal(t, []string{"n1", fmt.Sprint("n", node)}, nodeIDs(src.Snapshot()))
 		require.LessOrEqual(t, laterGoroutines, goroutines)
-		require.Less(t, laterHeap, heap+1<<20)
+		const variation = 2 << 20 // the buffers grow by about 1.5 MB between two trims
+		require.Less(t, laterHeap, heap+variation)
 	})
 }
