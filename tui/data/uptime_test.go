@@ -190,10 +190,9 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 		}
 		const period = 100 * 20 * time.Second // the log buffer and the event buffer are trimmed twice per period
 		heap, goroutines := churn(period)
-		laterHeap, laterGoroutines := churn(4 * period)
+		laterHeap, laterGoroutines := churn(4 * period) // ends at a similar point between two trims of the buffers
 		require.Equal(t, []string{"n1", fmt.Sprint("n", node)}, nodeIDs(src.Snapshot()))
 		require.LessOrEqual(t, laterGoroutines, goroutines)
-		const variation = 2 << 20 // the buffers grow by about 1.5 MB between two trims
-		require.Less(t, laterHeap, heap+variation)
+		require.Less(t, laterHeap, heap+1<<20)
 	})
 }
