@@ -223,7 +223,8 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 
 	// ActiveMQ delivers an advisory to each new consumer of this pattern.
 	group := migrateOnce(t, there, here.openwire, "Consumer.B.>")
-	require.Equal(t, outcome{stdout: "moved  0\n"}, outcome{stdout: group.stdout, code: group.code}, group.stderr)
+	require.Zero(t, group.code, group.stderr)
+	require.Equal(t, "moved  0\n", group.stdout)
 
 	const wildcard = "Consumer.A.VirtualTopic.orders.>"
 	c := dialSTOMP(t, client.Config{Addresses: []string{stomp}})
