@@ -10,7 +10,7 @@ import (
 )
 
 // An appUpgrade starts a pipeline on a mixed cluster. The first leader runs the earlier release, and is killed under load.
-// It has kept no delivery marks, so its successor must flag all that it may have delivered.
+// Its successor must flag all that it may have delivered.
 type appUpgrade struct {
 	link string // the program of the nodes; a symbolic link
 }

@@ -36,6 +36,10 @@ destinations:
     redelivery: {max: 1, delay: 0s}
   - match: /topic/news
     redelivery: {nack: dead-letter}
+  - match: /queue/full
+    limits: {messages: 1, wait: 1h}
+  - match: /queue/refusing
+    limits: {messages: 1, wait: 1ms}
 routes:
   - from: /queue/copy
     to: [/queue/copy.a, /queue/copy.b]
@@ -61,10 +65,14 @@ func TestFreeze(t *testing.T) {
 		s.startZooKeeper(t, zk)
 		c := s.startCluster(t, zk, "data", frozenNodes...)
 		c.await(t, "/readyz")
+		c.writeDeadLetters(t) // the prepared transaction needs the durable subscriptions
 		c.writeMessages(t)
-		c.writeDeadLetters(t)
 		c.trimLogs(t)
 		c.writeNewestState(t)
+		c.writeNotes(t)
+		require.NoError(t, os.Mkdir(c.path("backups"), 0o700))
+		c.ask(t, "backup", "create", c.path(frozenBackup))
+		c.stopLeaderLast(t)
 	}))
 
 	reader := copyFrozenSet(t, os.DirFS(s.dir))
@@ -181,7 +189,7 @@ func (c *frozenCluster) trimLogs(t *testing.T) {
 }
 
 // writeNewestState adds records that compaction has not copied, an outage, revocations and audit entries.
-// It adds the deduplication IDs too, because they expire with the trimmed log. It then takes the backup.
+// It adds the deduplication IDs too, because they expire with the trimmed log.
 func (c *frozenCluster) writeNewestState(t *testing.T) {
 	c.ask(t, "cluster", "transfer-leader", "--yes")
 	c.send(t, "/queue/orders", "newest order", "JMSXGroupID:b")
@@ -199,6 +207,12 @@ func (c *frozenCluster) writeNewestState(t *testing.T) {
 	c.ask(t, "cert", "revoke", "--file", c.path("frozen/leaver/tls.crt"), "--yes")
 	c.run(t, "", "queue", "list", "--cluster", "none", "--zk", c.zk, "--zk-password-file", "frozen/n1/zk.secret", // caches the addresses
 		"--ca", "frozen/ca.crt", "--cert", "frozen/operator/tls.crt")
-	require.NoError(t, os.Mkdir(c.path("backups"), 0o700))
-	c.ask(t, "backup", "create", c.path(frozenBackup))
+}
+
+// stopLeaderLast stops the nodes while their clients are connected, and without another election.
+func (c *frozenCluster) stopLeaderLast(t *testing.T) {
+	leader := c.findLeader(t)
+	for i := range c.nodes {
+		c.stops[(leader+1+i)%len(c.nodes)]()
+	}
 }

@@ -32,10 +32,11 @@ const (
 var frozenNodes = []string{"n1", "n2", "n3"}
 
 // frozenSelectors holds the selectors of the durable subscriptions by name. Double quotes mark a property name.
+// The first set has that name without the parentheses, which a new subscription needs.
 // The slow selector makes the broker store a message with a long note unfiltered.
 var frozenSelectors = map[string]string{
 	"literal": `region = 'eu'`,
-	"quoted":  `region = "eu"`,
+	"quoted":  `region = ("eu")`,
 	"slow":    `region = 'eu' OR REGEX('a{0,200}b', note)`,
 }
 
@@ -87,6 +88,7 @@ type frozenCluster struct {
 	nodes  []string
 	base   int         // first port
 	exited chan string // receives the ID of each node that exits
+	stops  []func()    // each stops one node, and waits for its exit
 }
 
 func (c *frozenCluster) address(node, port int) string {
@@ -123,9 +125,12 @@ func (s *frozenSet) startCluster(t *testing.T, zk, dir string, nodes ...string) 
 			_ = cmd.Wait()
 			c.exited <- id
 		})
-		t.Cleanup(func() {
+		c.stops = append(c.stops, func() {
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 			running.Wait()
+		})
+		t.Cleanup(func() {
+			c.stops[i]()
 			if t.Failed() {
 				t.Logf("log of %s:\n%s", id, &log)
 			}
@@ -176,9 +181,17 @@ func (c *frozenCluster) get(t *testing.T, node int, path string) any {
 	return plainJSON(t, body)
 }
 
-func (c *frozenCluster) leads(t *testing.T, node int) bool {
-	status, _ := c.request(t, node, "/leaderz")
-	return status == http.StatusOK
+// findLeader returns the index of the leader.
+func (c *frozenCluster) findLeader(t *testing.T) int {
+	t.Helper()
+	for i := range c.nodes {
+		status, _ := c.request(t, i, "/leaderz")
+		if status == http.StatusOK {
+			return i
+		}
+	}
+	t.Fatal("no node is the leader")
+	return 0
 }
 
 // command runs a command with the set's context, and returns its output.
@@ -219,10 +232,16 @@ func (c *frozenCluster) consume(t *testing.T, queue string) []map[string]any {
 	return receiveUntilEnd(t, c.connect(t), queue)
 }
 
-// receiveUntilEnd subscribes, and returns the bodies and headers of the messages before [frozenEnd].
+// receiveUntilEnd subscribes, and returns the result of readUntilEnd.
 func receiveUntilEnd(t *testing.T, conn *stomptest.Conn, destination string, headers ...string) []map[string]any {
 	t.Helper()
 	require.NoError(t, conn.Request(stomp.CmdSubscribe, "", append(headers, "id:1", "destination:"+destination)...))
+	return readUntilEnd(t, conn)
+}
+
+// readUntilEnd returns the bodies and headers of the messages before [frozenEnd].
+func readUntilEnd(t *testing.T, conn *stomptest.Conn) []map[string]any {
+	t.Helper()
 	messages := []map[string]any{}
 	for {
 		frame, err := conn.Next()

@@ -29,6 +29,7 @@ import (
 // Users have such files, so never change or remove an entry. TestFreeze adds a set.
 var frozenSets = map[string]string{
 	"92494bcd8": "697ea3ac8c581c8e9604464abfb325876f63b293821dc32b5b1e609530fc374f",
+	"56345a70b": "b6116d783c9774064101c1ee1d736b2581970c330ba1b7a24a9ae1d3dd6a7930",
 }
 
 // The current build must find the same contents in a frozen set as the build that wrote it.
@@ -51,6 +52,9 @@ func (s *frozenSet) checkAll(t *testing.T) {
 	t.Run("recording", s.checkRecording)
 	t.Run("stored JSON", s.checkStoredJSON)
 	t.Run("znodes", s.checkZnodes)
+	if s.hasNotes() {
+		t.Run("stored notes", s.checkStoredNotes)
+	}
 
 	s.replaceCertificates(t)
 	t.Run("cluster", func(t *testing.T) {
@@ -62,7 +66,7 @@ func (s *frozenSet) checkAll(t *testing.T) {
 		s.startZooKeeper(t, c.zk)
 		c.await(t, "/readyz")
 		t.Run("history", c.checkHistory)
-		c.checkBroker(t)
+		c.checkBroker(t, false)
 		t.Run("export", c.checkExport)
 	})
 
@@ -75,7 +79,7 @@ func (s *frozenSet) checkAll(t *testing.T) {
 			s.run(t, "", "backup", "restore", backup, "--id", "n1", "--data-dir", s.path(dir, "n1"))
 			c := s.startCluster(t, zooKeeper(t), dir, "n1")
 			c.await(t, "/readyz")
-			c.checkBroker(t)
+			c.checkBroker(t, true)
 		})
 	}
 }
@@ -209,7 +213,10 @@ func (c *frozenCluster) checkHistory(t *testing.T) {
 }
 
 // checkBroker checks the replicated state. It then uses that state, as clients and operators would after an upgrade.
-func (c *frozenCluster) checkBroker(t *testing.T) {
+func (c *frozenCluster) checkBroker(t *testing.T, restored bool) {
+	if c.hasNotes() {
+		c.checkNotes(t, restored)
+	}
 	t.Run("queues", c.checkQueues)
 	t.Run("schedules", c.checkSchedules)
 	t.Run("JMS", c.checkJMS)
@@ -223,18 +230,29 @@ func (c *frozenCluster) checkBroker(t *testing.T) {
 		}
 		require.Equal(t, []any{`"first queued"`, `"second new"`}, bodies)
 	})
-	t.Run("transaction", func(t *testing.T) {
-		c.check(t, "prepared transactions", c.ask(t, "transaction", "list"))
-		c.ask(t, "transaction", "commit", frozenXID, "--yes")
-		c.check(t, "input after the commit", c.consume(t, "/queue/xa.in"))
-		c.check(t, "output after the commit", c.consume(t, "/queue/xa.out"))
-	})
+	t.Run("transaction", c.checkTransaction)
 	t.Run("dead letters", func(t *testing.T) {
 		c.check(t, "causes of dead letters", c.ask(t, "queue", "dead-letters", "DLQ"), "id", "reason")
 		c.ask(t, "queue", "retry", "DLQ", "--yes")
 		c.check(t, "retried dead letters", c.consume(t, "/queue/rejected"))
 	})
 	t.Run("subscriptions", c.checkSubscriptions)
+}
+
+// checkTransaction commits the prepared transaction. checkSubscriptions finds its message for the durable subscriptions.
+func (c *frozenCluster) checkTransaction(t *testing.T) {
+	subscriber := c.connect(t)
+	require.NoError(t, subscriber.Request(stomp.CmdSubscribe, "", "id:1", "destination:/topic/xa.events"))
+	c.check(t, "prepared transactions", c.ask(t, "transaction", "list"))
+	c.ask(t, "transaction", "commit", frozenXID, "--yes")
+	c.check(t, "input after the commit", c.consume(t, "/queue/xa.in"))
+	c.check(t, "output after the commit", c.consume(t, "/queue/xa.out"))
+	if c.hasNotes() {
+		c.send(t, "/topic/xa.events", frozenEnd, "priority:0")
+		events := readUntilEnd(t, subscriber)
+		require.Len(t, events, 1, "the commit reaches a non-durable subscriber")
+		c.check(t, "events after the commit", events)
+	}
 }
 
 // checkQueues ignores the position and the size of each record, because compaction changes them.
@@ -258,11 +276,7 @@ func (c *frozenCluster) checkSchedules(t *testing.T) {
 	}
 	running := selectJSON(schedules, "destination", "/topic/ticks") // it is due, unless the clock precedes the set
 	c.check(t, "running schedule", selectKeys(running, "id", "cron", "time_zone", "body_size"))
-	for i := range c.nodes {
-		if c.leads(t, i) {
-			c.check(t, "delayed message", c.get(t, i, "/v1/schedules?queue=delayed&body=100"))
-		}
-	}
+	c.check(t, "delayed message", c.get(t, c.findLeader(t), "/v1/schedules?queue=delayed&body=100"))
 }
 
 // checkJMS checks the messages of the queue "jms" in the form that a JMS client receives.
@@ -302,12 +316,14 @@ func (c *frozenCluster) checkJMS(t *testing.T) {
 
 // checkSubscriptions publishes to the stored selectors before their subscribers return.
 func (c *frozenCluster) checkSubscriptions(t *testing.T) {
-	c.check(t, "subscriptions", c.ask(t, "subscription", "list"))
+	subscriptions := c.ask(t, "subscription", "list")
+	c.check(t, "subscriptions", subscriptions)
 	c.send(t, "/topic/news", "new, in eu", "region:eu")
 	c.send(t, "/topic/news", "new, in us", "region:us")
 	c.send(t, "/topic/news", "new, with equal properties", "region:x", "eu:x")
 	c.send(t, "/topic/news", frozenEnd, "region:eu", "eu:eu")
-	for name, selector := range frozenSelectors {
+	for name := range frozenSelectors {
+		selector := selectJSON(subscriptions, "name", name).([]any)[0].(map[string]any)["selector"].(string)
 		conn := c.connect(t, "client-id:reader")
 		messages := receiveUntilEnd(t, conn, "/topic/news", "activemq.subscriptionName:"+name, "selector:"+selector)
 		c.check(t, "messages of the subscription "+name, messages, frozenNewMessage...)

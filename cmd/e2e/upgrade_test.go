@@ -19,7 +19,7 @@ import (
 
 // TestRollingUpgrade upgrades a cluster from the earlier release at 2,000 messages per second, and downgrades it again.
 // In the mixed cluster, a node of each build takes over from a killed leader of the other build.
-// A leader of this build must flag for JMS every message that an earlier leader of either build has delivered.
+// A leader must flag for JMS every message that an earlier leader of either build has delivered.
 // BATON_EARLIER names the binary of the earlier release; see .ci/earlier.
 func TestRollingUpgrade(t *testing.T) {
 	batontest.Long(t, "restarts nodes a dozen times")
@@ -43,9 +43,7 @@ func TestRollingUpgrade(t *testing.T) {
 		l.step(name, do)
 		l.requireBuilds(leader, followers)
 		flags := l.receiveFlags("flags", delivered+flagsPerStep)
-		if leader == this {
-			require.NotContains(t, flags[:delivered], false, "a repeated delivery lacks JMSRedelivered")
-		}
+		require.NotContains(t, flags[:delivered], false, "a repeated delivery lacks JMSRedelivered")
 		delivered = len(flags)
 		for _, b := range []build{earlier, this} {
 			body := name + " " + b.version

@@ -83,6 +83,11 @@ public class Freeze {
         resource.start(id, XAResource.TMNOFLAGS);
         consumer.receive();
         send(session, "xa.out", session.createTextMessage("sent in the transaction"));
+        for (String topic : new String[] {"xa.events", "news"}) {
+            Message event = session.createTextMessage("published in the transaction");
+            event.setStringProperty("region", "eu");
+            session.createProducer(session.createTopic(topic)).send(event);
+        }
         resource.end(id, XAResource.TMSUCCESS);
         resource.prepare(id);
         connection.close();
