@@ -38,12 +38,15 @@ type eventCount struct {
 
 // Add records one event. It logs the event immediately and starts an interval, unless an interval is running.
 // In that case the event is logged when the interval ends.
-func (l *Summary) Add(key, reason string) {
+func (l *Summary) Add(key, reason string) { l.AddCount(key, reason, 1) }
+
+// AddCount is like Add for n events.
+func (l *Summary) AddCount(key, reason string, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	entry := l.ensureEntry(key)
 	entry.reason = reason
-	entry.count++
+	entry.count += n
 	if l.timer == nil {
 		l.logPending()
 		l.timer = time.AfterFunc(summaryInterval, l.onTimer)
