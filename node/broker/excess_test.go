@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,6 +80,22 @@ func TestSendsThatHoldUpAnAckWaitInTheirWindow(t *testing.T) {
 		require.Subset(t, app.outcomes(), map[string]error{"1": nil, "2": nil})
 		require.Zero(t, b.Stats().WaitingBytes)
 		require.Empty(t, app.evictions())
+	})
+}
+
+// The results of a worker delay only its own acknowledgements, so they wait in line with the sends of other producers.
+func TestWorkerWithAWindowTakesTurns(t *testing.T) {
+	forEachFullLimit(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
+		worker := attach(t, b)
+		worker.ackOne(t, "in", func() {
+			worker.sess.JMS.SetSource(consumerSession, false)
+			for i := range 5 {
+				require.NoError(t, worker.sess.Send(queueNamed("q"), jobMessage("result", 1000), "", strconv.Itoa(i)))
+			}
+		})
+		batontest.AdvanceClock(time.Hour)
+		require.Equal(t, map[string]uint64{"q": 3, "in": 1}, depths(b))
+		require.Empty(t, worker.evictions())
 	})
 }
 
@@ -179,6 +196,37 @@ func TestSendsThatBlockTheirOwnAcksCloseTheConnection(t *testing.T) {
 			require.NoError(t, next.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 			require.NoError(t, next.sess.Flush())
 		}
+	})
+}
+
+// A close would discard the sends that the broker has not read. Another worker can still make room for them.
+func TestConnectionWithUnreadSendsKeepsWaiting(t *testing.T) {
+	const sends = 20
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		log.Enqueue("q", jobMessage("old", 1))
+		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: policy.Unlimited}))
+		app := attach(t, b)
+		app.subscribe(t, "q", broker.Individual, 1)
+		app.next(t, 1)
+		var read atomic.Int32
+		go func() {
+			for range sends {
+				if app.sess.Send(queueNamed("q"), jobMessage("job", 1<<20), "", "") != nil || app.awaitRoom() != nil {
+					return
+				}
+				read.Add(1)
+			}
+		}()
+		batontest.AdvanceClock(time.Hour)
+		require.Less(t, int(read.Load()), sends)
+		require.Empty(t, app.evictions())
+
+		for range sends {
+			purge(t, b, "q")
+			synctest.Wait()
+		}
+		require.EqualValues(t, sends, read.Load())
 	})
 }
 
