@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/broker/destination"
@@ -20,6 +21,8 @@ type dispatcher struct {
 	name   string
 	policy policy.Policy
 	role   role
+
+	awaitedMark atomic.Pointer[uint8] // the priority whose delivery mark runDispatch waits for, or nil
 
 	mu      sync.Mutex // guards the fields below, and those of the role
 	queue   *queue.Queue

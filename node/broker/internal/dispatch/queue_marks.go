@@ -35,7 +35,14 @@ func (m *queueMarks) Claim(priority uint8, seq record.Sequence, now int64) bool 
 	return m.keeper.Claim(marks.Level{Queue: m.name, Priority: priority}, seq, now)
 }
 
-// awaitMark blocks while a delivery of the given priority waits for the commit of its mark.
+// awaitMark is awaitLevel for runDispatch. It publishes the wait in d.awaitedMark.
 func (d *dispatcher) awaitMark(priority uint8) {
+	d.awaitedMark.Store(&priority)
+	defer d.awaitedMark.Store(nil)
+	d.awaitLevel(priority)
+}
+
+// awaitLevel blocks while a delivery of the given priority waits for the commit of its mark.
+func (d *dispatcher) awaitLevel(priority uint8) {
 	d.hub.marks.Await(marks.Level{Queue: d.name, Priority: priority})
 }
