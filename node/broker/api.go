@@ -166,6 +166,9 @@ const CheckInterval = session.CheckInterval
 // Retryable reports whether a client can retry on the same node after err. See [session.Retryable].
 func Retryable(err error) bool { return session.Retryable(err) }
 
+// IsLostReply reports whether err is the loss of an unconfirmed reply. See [session.IsLostReply].
+func IsLostReply(err error) bool { return session.IsLostReply(err) }
+
 // AlreadyReported reports whether err repeats an earlier error of its transaction. See [transaction.AlreadyReported].
 func AlreadyReported(err error) bool { return transaction.AlreadyReported(err) }
 

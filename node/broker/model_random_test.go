@@ -672,7 +672,11 @@ func (r *modelRun) startConsumer(c *modelClient, from modelFilter, durable strin
 	}
 	c.consumer = k
 	r.model.consumers = append(r.model.consumers, k)
-	c.sub.OnBatchLimit = func(error) { c.fullTx = c.tx }
+	c.sub.OnFullTransaction = func(why error) {
+		if why != nil {
+			c.fullTx = c.tx
+		}
+	}
 	c.session.Start(c.sub)
 	c.sub.Resume()
 	r.endStep()

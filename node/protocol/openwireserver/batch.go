@@ -47,7 +47,6 @@ func (co *consumer) shrinkBatch(ack *openwire.MessageAck) {
 // connected, so that the application can commit what it has. Any goroutine may call reportBatchLimit.
 func (co *consumer) reportBatchLimit(err error) {
 	if co.batch.CompareAndSwap(batchOpen, batchStalled) {
-		owner := openwire.ConnectionID{Value: co.id.ConnectionID}
-		co.conn.writeCommand(&openwire.ConnectionError{Exception: co.conn.toException(err), ConnectionID: owner})
+		co.conn.notifyListener(err)
 	}
 }

@@ -68,7 +68,7 @@ func TestTransactions(t *testing.T) {
 		bad.TransactionID = tx
 		c.write(bad)
 		c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
-		require.IsType(t, &openwire.ConnectionError{}, c.early[0], "the message wanted no answer")
+		require.Empty(t, c.early, "only the commit reports the failure")
 	})
 }
 

@@ -5,7 +5,7 @@
 //
 // A command that requires a response gets exactly one. The response to a send or commit is written
 // when the operation's outcome is known; the encoded response is the operation's receipt. If a
-// command requires no response, its failure is reported as a ConnectionError. If the outcome is in
+// command requires no response, needsError decides whether its failure is reported. If the outcome is in
 // doubt, for example without a quorum, the socket is closed and a failover client resends the
 // command.
 //
@@ -13,7 +13,8 @@
 // Each consumer is a broker subscription. A delivery's broker sequence number encodes its delivery
 // tag, which later identifies the message in an acknowledgement.
 //
-// transaction_batch.go limits how many messages the consumers of one transaction receive.
+// transaction_batch.go limits how many messages the consumers of one transaction receive. full_transaction.go delays
+// the error about that limit.
 //
 // Four files handle reconnected clients. stale.go decides which deliveries an acknowledgement of
 // older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates,

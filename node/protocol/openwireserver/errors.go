@@ -80,19 +80,60 @@ func operationOf(cmd openwire.Command) health.Operation {
 	return health.Requests
 }
 
-// sendError reports a failed command. It sends an ExceptionResponse if the command requires a
-// response, and a ConnectionError otherwise.
+// appendListenerError appends the frame that passes err to the client's ExceptionListener. Connection pools close the
+// connection after such an error, so it is only for a failure of this connection that no response can report. The table
+// "Errors for the ExceptionListener" in the manual lists the callers. Any goroutine may call appendListenerError.
+func (c *conn) appendListenerError(b []byte, err error) []byte {
+	return openwire.Append(b, &openwire.ConnectionError{Exception: c.toException(err)})
+}
+
+// notifyListener writes the frame of appendListenerError.
+func (c *conn) notifyListener(err error) {
+	c.Write(func(b []byte) []byte { return c.appendListenerError(b, err) })
+}
+
+// AppendDisconnectError implements [connector.Handler].
+func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
+	return c.appendListenerError(b, errors.New(why))
+}
+
+// AppendLossError implements [connector.Handler].
+func (c *conn) AppendLossError(b []byte, err error) []byte { return c.appendListenerError(b, err) }
+
+// sendError reports a failed command in its response, or to the ExceptionListener if it requires no response.
 func (c *conn) sendError(op health.Operation, cmd *openwire.BaseCommand, err error) {
 	c.RecordError(op, err)
 	if cmd.ResponseRequired {
 		c.writeCommand(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.toException(err)})
-		return
+	} else {
+		c.notifyListener(err)
 	}
-	connectionError := &openwire.ConnectionError{Exception: c.toException(err)}
-	if c.hasClient() {
-		connectionError.ConnectionID = c.client.ConnectionID
+}
+
+// refuse records that cmd has failed, and tells the client if it needs the error.
+func (c *conn) refuse(cmd openwire.Command, err error) {
+	if needsError(cmd, err) {
+		c.sendError(operationOf(cmd), cmd.Base(), err)
+	} else {
+		c.RecordError(operationOf(cmd), err)
 	}
-	c.writeCommand(connectionError)
+}
+
+// needsError reports whether the client must be told that cmd has failed with err. An asynchronous command needs no error
+// if it belongs to a transaction, whose commit reports the failure. Neither does a reply that its requester has no room for.
+func needsError(cmd openwire.Command, err error) bool {
+	if cmd.Base().ResponseRequired {
+		return true
+	}
+	switch x := cmd.(type) {
+	case *openwire.Message:
+		return x.TransactionID.IsNull() && !broker.IsLostReply(err)
+	case *openwire.MessageAck:
+		return x.TransactionID.IsNull()
+	case *openwire.TransactionInfo:
+		return x.Operation != txBegin
+	}
+	return true
 }
 
 // idMax is the maximum length in bytes of a client-chosen ID that the server keeps.

@@ -1,7 +1,6 @@
 package openwireserver
 
 import (
-	"errors"
 	"time"
 
 	"baton/node/protocol/openwire"
@@ -19,14 +18,11 @@ import (
 //   - A client without a tracker acknowledges for a consumer that has not pulled. A restored consumer repeats its last pull.
 //
 // Only a new leader needs the last two proofs. It knows no values, so each consumer that has not pulled gets a prefetch
-// of 1. That is too little for a consumer that acknowledges in batches, so the client also gets an error.
+// of 1. That is too little for a consumer that acknowledges in batches, so the broker logs it.
 
 // prefetchDelay is how long the broker waits for input before it stops expecting the prefetches. The next command or
 // keep-alive then starts the check. The time in which the broker does not read is not counted.
 const prefetchDelay = 2 * time.Second
-
-var errPrefetchLost = errors.New("the client has not restored the prefetch of its consumers, because its connection broke during a " +
-	"reconnect; each consumer now receives one message at a time; create the connection again")
 
 // prefetchSource tells where the prefetch of a consumer comes from.
 type prefetchSource uint8
@@ -144,6 +140,6 @@ func (c *conn) recoverPrefetches() {
 		}
 	}
 	if guessed {
-		c.writeCommand(&openwire.ConnectionError{Exception: c.toException(errPrefetchLost), ConnectionID: c.client.ConnectionID})
+		c.Config().Logger.Info("client has not restored its prefetch, so its consumers receive one message at a time", "remote", c.Host)
 	}
 }

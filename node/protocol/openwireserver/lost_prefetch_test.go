@@ -28,19 +28,6 @@ func (w *javaWorker) wantSilence() {
 	w.wantNoFrames()
 }
 
-// wantPrefetchError expects the error for a guessed prefetch among the frames that have arrived, and removes it.
-func (w *javaWorker) wantPrefetchError() {
-	w.t.Helper()
-	for i, cmd := range w.early {
-		if x, is := cmd.(*openwire.ConnectionError); is {
-			require.Contains(w.t, x.Exception.Message, "has not restored the prefetch")
-			w.early = append(w.early[:i], w.early[i+1:]...)
-			return
-		}
-	}
-	require.Fail(w.t, "the client got no error")
-}
-
 func TestLostPrefetchIsRemembered(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := startJavaWorker(t)
@@ -69,7 +56,6 @@ func TestLostPrefetchAtNewLeader(t *testing.T) {
 		w.restoreTracker(0)
 		listener := w.open(1, "q", 0)
 		w.idleFor(30 * time.Second)
-		w.wantPrefetchError()
 		listener.ack(standard, nil, listener.want("1")[0], nil)
 		listener.want("2")
 		w.wantSilence()
@@ -81,7 +67,6 @@ func TestLostPrefetchAtNewLeader(t *testing.T) {
 		w.wantSilence()
 		listener.ack(standard, nil, &openwire.MessageDispatch{Message: w.message(queue("q"), "from the old leader")}, nil)
 		w.idleFor(30 * time.Second)
-		w.wantPrefetchError()
 		listener.want("1")
 	})
 	memnet.Run(t, "a pull ends the guess", func(t *testing.T) {
@@ -90,7 +75,6 @@ func TestLostPrefetchAtNewLeader(t *testing.T) {
 		w.restoreTracker(0)
 		co := w.open(1, "q", 0)
 		w.idleFor(30 * time.Second)
-		w.wantPrefetchError()
 		w.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Timeout: -1})
 		require.Nil(t, co.dispatched().Message)
 		dial(t, w.address, nil).send(queue("q"), "1")

@@ -83,8 +83,7 @@ func (c *conn) handleRestoring(cmd openwire.Command) error {
 	}
 	// Without a request for a response, the caller's error already goes to the listener.
 	if err != nil && !closesConnection(err) && cmd.Base().ResponseRequired {
-		why := fmt.Errorf("cannot restore %s after a reconnect; create it again: %w", describeRestored(cmd), err)
-		c.writeCommand(&openwire.ConnectionError{Exception: c.toException(why), ConnectionID: c.client.ConnectionID})
+		c.notifyListener(fmt.Errorf("cannot restore %s after a reconnect; create it again: %w", describeRestored(cmd), err))
 	}
 	return err
 }

@@ -131,7 +131,7 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 			begin(b, n)
 		}
 		b.write(&openwire.TransactionInfo{TransactionID: branch})
-		require.IsType(t, &openwire.ConnectionError{}, b.next())
+		b.wantNoFrames()
 		a.sendInXA(queue("out"), "of a")
 		b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
 		a.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})

@@ -32,15 +32,15 @@ func (d *HeldDeliveries) Charge(h *Hub, n int) int {
 func (d *HeldDeliveries) Bytes() int { return int(d.charged + d.borrowed) }
 
 // Pause stops the deliveries from persistent queues to sub until Resume or Release. The first call for a
-// subscription passes why to its OnBatchLimit.
+// subscription passes why to its OnFullTransaction.
 func (d *HeldDeliveries) Pause(sub Control, why error) {
 	if slices.Contains(d.paused, sub) {
 		return
 	}
 	d.paused = append(d.paused, sub)
 	sub.BeginPause()
-	if sub.OnBatchLimit != nil {
-		sub.OnBatchLimit(why)
+	if sub.OnFullTransaction != nil {
+		sub.OnFullTransaction(why)
 	}
 }
 
@@ -48,6 +48,9 @@ func (d *HeldDeliveries) Pause(sub Control, why error) {
 func (d *HeldDeliveries) Resume() {
 	for _, sub := range d.paused {
 		sub.EndPause()
+		if sub.OnFullTransaction != nil {
+			sub.OnFullTransaction(nil)
+		}
 	}
 	d.paused = nil
 }
