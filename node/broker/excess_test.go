@@ -223,7 +223,8 @@ func TestConnectionWithUnreadSendsKeepsWaiting(t *testing.T) {
 		require.Empty(t, app.evictions())
 
 		for range sends {
-			purge(t, b, "q")
+			_, err := b.Admin().Remove(t.Context(), "q", nil, nil)
+			require.NoError(t, err)
 			synctest.Wait()
 		}
 		require.EqualValues(t, sends, read.Load())
