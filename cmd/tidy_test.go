@@ -118,6 +118,7 @@ var pure = []string{
 	"node/protocol/openwire",
 	"node/protocol/openwireserver/convert",
 	"node/protocol/openwireserver/deliverymode",
+	"node/protocol/openwireserver/windowprobe",
 	"node/protocol/stomp",
 	"node/znode",
 	"repl/election",

@@ -19,7 +19,8 @@
 // Four files handle reconnected clients. stale.go decides which deliveries an acknowledgement of
 // older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates,
 // in the modes of package deliverymode. replay.go rolls back replayed transactions that may have
-// lost an acknowledgement. window_recovery.go frees the part of a producer's window that lost sends occupy.
+// lost an acknowledgement. window_recovery.go runs package windowprobe, which frees the part of a producer's
+// window that lost sends occupy.
 //
 // long_job.go decides which broken sockets of a failover client count as failed deliveries. lost_prefetch.go
 // sets the prefetches that such a client fails to restore.

@@ -3,6 +3,7 @@ package openwireserver
 import (
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/windowprobe"
 )
 
 // setSource tells flow control which JMS session has sent a command, and whether it waits for the outcome.
@@ -26,7 +27,7 @@ func (c *conn) peekSend(n int) *connector.PendingSend {
 	if msg == nil {
 		return nil
 	}
-	c.trackSend(msg.ProducerID, sendBegun, messageOverhead+n)
+	c.trackSend(msg.ProducerID, windowprobe.Begun, messageOverhead+n)
 	to, err := parseDestination(msg.Destination)
 	if err != nil {
 		return nil // the send is refused after it is read
