@@ -10,48 +10,6 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// Values of MessageAck.AckType.
-const (
-	ackDelivered   = 0 // the application has received the messages but not finished them
-	ackPoison      = 1
-	ackStandard    = 2
-	ackRedelivered = 3 // the client redelivers the messages locally
-	ackIndividual  = 4
-	ackExpired     = 6
-)
-
-// isSuppressed reports whether the client withheld a delivery from the application as a duplicate.
-// Ordinary consumers and application server sessions report this with different texts.
-func isSuppressed(ack *openwire.MessageAck) bool {
-	if ack.AckType != ackPoison {
-		return false
-	}
-	cause := ack.PoisonCause.Message
-	return strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to ")
-}
-
-// isTransactionDuplicate reports whether the client withheld a delivery from the application
-// because a transaction had already received the same message.
-func isTransactionDuplicate(ack *openwire.MessageAck) bool {
-	hasFirst := ack.FirstMessageID != openwire.MessageID{}
-	return ack.AckType == ackDelivered && !hasFirst
-}
-
-// isConsumedAck reports whether an acknowledgement means that the application consumed the messages.
-func isConsumedAck(ack *openwire.MessageAck) bool {
-	return ack.AckType == ackStandard || ack.AckType == ackIndividual
-}
-
-// usedExtension returns the number by which an acknowledgement shrinks the prefetch extension. As in
-// ActiveMQ, a rejection counts once. After the Java client has rejected n messages, it reports no
-// deliveries until it has received n more, so a consumer that collects a batch would wait for ever.
-func usedExtension(ack *openwire.MessageAck) int {
-	if ack.AckType == ackPoison {
-		return 1
-	}
-	return int(max(ack.MessageCount, 1))
-}
-
 // handleAck handles MessageAck. An unknown consumer or message is not an error, because such
 // acknowledgements are normal after a failover.
 func (c *conn) handleAck(ack *openwire.MessageAck) error {
@@ -184,8 +142,6 @@ func causeOf(exception openwire.Throwable) string {
 	}
 	return strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "?")
 }
-
-var errResync = errors.New("the client holds stale copies of messages")
 
 // resyncClient requeues the connection's messages and returns the error that closes its socket. A
 // failover client then rolls back, discards its copies and reconnects. The Java client never reconnects if the

@@ -20,3 +20,11 @@ func durableName(info *openwire.ConsumerInfo, from []destination.Destination) (s
 	}
 	return *info.SubscriptionName, nil
 }
+
+// handleRemoveSubscription deletes a durable subscription.
+func (c *conn) handleRemoveSubscription(info *openwire.RemoveSubscriptionInfo) error {
+	if err := c.Session.Durables.Delete(info.SubscriptionName); err != nil {
+		return err
+	}
+	return c.sendResponse(&info.BaseCommand)
+}

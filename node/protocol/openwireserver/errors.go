@@ -2,6 +2,7 @@ package openwireserver
 
 import (
 	"errors"
+	"fmt"
 
 	"baton/node/auth"
 	"baton/node/broker"
@@ -145,4 +146,39 @@ func checkID(kind, id string) error {
 		return limit.Errorf(limit.Fixed, "the %s ID is too long (%d bytes, limit %d)", kind, len(id), idMax)
 	}
 	return nil
+}
+
+var errResync = errors.New("the client holds stale copies of messages")
+
+// errUnexpected ends a connection after a protocol violation.
+var errUnexpected = errors.New("unexpected command")
+
+// Error codes of javax.transaction.xa.XAException.
+const (
+	xaRolledBack = 100
+	xaFailed     = -3
+	xaUnknown    = -4
+	xaInvalid    = -5
+	xaProtocol   = -6
+	xaRetry      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
+)
+
+// xaException is an XA error. The client parses the error code from its text.
+type xaException struct {
+	code int
+	err  error
+}
+
+func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.err, x.code) }
+func (x *xaException) Unwrap() error { return x.err }
+
+// reserveOrDisconnect changes the reservation *held to size bytes. It is for state without which the connection
+// cannot continue safely, so its error closes the socket.
+func (c *conn) reserveOrDisconnect(held *int, size int) error {
+	err := c.Session.Memory.Resize(held, size)
+	if err == nil {
+		return nil
+	}
+	c.sendError(health.Requests, &openwire.BaseCommand{}, err)
+	return connector.ErrDisconnected
 }

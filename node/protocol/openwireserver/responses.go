@@ -123,3 +123,11 @@ func (c *conn) refuseOps(ops []broker.Op, why error) {
 		}
 	}
 }
+
+// sendResponse sends a Response if cmd requires one. It always returns nil.
+func (c *conn) sendResponse(cmd *openwire.BaseCommand) error {
+	if cmd.ResponseRequired {
+		c.writeCommand(&openwire.Response{CorrelationID: cmd.CommandID})
+	}
+	return nil
+}

@@ -3,36 +3,10 @@ package openwireserver
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"baton/node/broker/limit"
-	"baton/node/health"
-	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
-
-// Values of TransactionInfo.Operation.
-const (
-	txBegin = iota
-	txPrepare
-	txCommitOnePhase
-	txCommit
-	txRollback
-	txRecover
-	txForget
-	txEnd
-)
-
-// transactionName returns the broker's name for a transaction ID, or "" for the null ID.
-func transactionName(id openwire.TransactionID) string {
-	switch {
-	case id.IsNull():
-		return ""
-	case id.Kind == openwire.LocalTransactionID:
-		return id.ConnectionID.Value + ":" + strconv.FormatInt(id.Value, 10)
-	}
-	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
-}
 
 // recordBegin returns the error of a begin command, and stores it if it is a limit error. The client
 // does not wait for the response to that command, so the error is repeated when the transaction ends.
@@ -96,15 +70,4 @@ func (c *conn) forgetTransactions() {
 	c.Session.Memory.Add(-c.replay.memory - c.branches.memory)
 	c.replay = replayTracker{}
 	c.branches = xaBranches{}
-}
-
-// reserveOrDisconnect changes the reservation *held to size bytes. It is for state without which the connection
-// cannot continue safely, so its error closes the socket.
-func (c *conn) reserveOrDisconnect(held *int, size int) error {
-	err := c.Session.Memory.Resize(held, size)
-	if err == nil {
-		return nil
-	}
-	c.sendError(health.Requests, &openwire.BaseCommand{}, err)
-	return connector.ErrDisconnected
 }

@@ -169,25 +169,6 @@ func (c *conn) completePrepared(name string, commit bool, receipt string) error 
 	}
 }
 
-// Error codes of javax.transaction.xa.XAException.
-const (
-	xaRolledBack = 100
-	xaFailed     = -3
-	xaUnknown    = -4
-	xaInvalid    = -5
-	xaProtocol   = -6
-	xaRetry      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
-)
-
-// xaException is an XA error. The client parses the error code from its text.
-type xaException struct {
-	code int
-	err  error
-}
-
-func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.err, x.code) }
-func (x *xaException) Unwrap() error { return x.err }
-
 // xaError converts err to an *xaException, unless it is nil or must close the connection.
 func xaError(err error) error {
 	var x *xaException
