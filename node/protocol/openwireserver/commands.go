@@ -81,3 +81,6 @@ const messageOverhead = 1024
 func windowBytes(msg *openwire.Message) int {
 	return messageOverhead + len(msg.Properties) + len(msg.Content)
 }
+
+// connectionSession is the session number of the consumers that belong to a connection and not to one of its JMS sessions.
+const connectionSession = -1

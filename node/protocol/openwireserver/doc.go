@@ -9,7 +9,7 @@
 // doubt, for example without a quorum, the socket is closed and a failover client resends the
 // command.
 //
-// The server keeps no state for sessions, and none for producers without a flow control window.
+// The server only counts the sessions, and keeps no state for producers without a flow control window.
 // Each consumer is a broker subscription. A delivery's broker sequence number encodes its delivery
 // tag, which later identifies the message in an acknowledgement.
 //

@@ -57,15 +57,16 @@ func TestPullWaitsForTheMarkOfItsMessage(t *testing.T) {
 
 func TestPolicyDecidesWhetherAMarkSetsTheFlag(t *testing.T) {
 	for name, test := range map[string]struct {
-		like                 string
-		restores, transacted bool
-		counter              int32
+		like                   string
+		sessions, transactions int64 // that the client restores; a new client restores no session
+		counter                int32
 	}{
-		"default":                     {counter: 1},
-		"like ActiveMQ":               {like: "activemq"},
-		"alias":                       {like: "activemq", restores: true, counter: 1},
-		"alias in a transaction":      {like: "activemq", restores: true, transacted: true},
-		"default, alias, transaction": {restores: true, transacted: true, counter: 1},
+		"default":                           {counter: 1},
+		"default, transacted":               {sessions: 1, transactions: 1, counter: 1},
+		"like ActiveMQ":                     {like: "activemq"},
+		"alias":                             {like: "activemq", sessions: 1, counter: 1},
+		"alias, transacted":                 {like: "activemq", sessions: 2, transactions: 2},
+		"alias beside a transacted session": {like: "activemq", sessions: 2, transactions: 1, counter: 1},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			x := newMarkTest(t, test.like)
@@ -73,15 +74,19 @@ func TestPolicyDecidesWhetherAMarkSetsTheFlag(t *testing.T) {
 			co := x.dialFailover().consume(queue("q"), nil)
 			co.want("job")
 			x.failOver()
-			if !test.restores {
+			if test.sessions == 0 {
 				require.Equal(t, test.counter, x.producer.consume(queue("q"), nil).want("job")[0].RedeliveryCounter)
 				return
 			}
 
 			co.info.PrefetchSize = 0 // the listener is busy
 			c := x.restore(co)
-			if test.transacted {
-				begin(c, 1)
+			c.write(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
+			for n := range test.sessions {
+				c.write(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: n + 1}})
+			}
+			for n := range test.transactions {
+				begin(c, n+1)
 			}
 			c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
 			d := co.want("job")[0]

@@ -127,6 +127,7 @@ func (c *conn) handleCommand(cmd openwire.Command) error {
 		return c.handleProducerInfo(x)
 	case *openwire.TransactionInfo:
 		c.rolledBack = c.rolledBack || x.Operation == txRollback
+		defer c.checkAllTransacted()
 		return c.handleTransaction(x)
 	case *openwire.MessagePull:
 		return c.handlePull(x)
@@ -148,7 +149,10 @@ func (c *conn) handleCommand(cmd openwire.Command) error {
 		return connector.ErrDisconnected
 	case *openwire.Response: // failover clients can send unsolicited responses
 		return nil
-	case *openwire.ConnectionControl, *openwire.ConnectionInfo, *openwire.SessionInfo:
+	case *openwire.SessionInfo:
+		c.countSession(x.SessionID, 1)
+		return c.sendResponse(cmd.Base())
+	case *openwire.ConnectionControl, *openwire.ConnectionInfo:
 		return c.sendResponse(cmd.Base())
 	}
 	return errUnexpected

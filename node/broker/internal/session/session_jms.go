@@ -70,6 +70,9 @@ func (j JMS) SetSource(session int64, synchronous bool) {
 // IsOpen reports whether the named transaction is open and available to the session.
 func (j JMS) IsOpen(name string) bool { return j.session.open.IsOpen(name) }
 
+// CountOpen returns the number of open transactions that the session has begun.
+func (j JMS) CountOpen() int { return j.session.open.Count() }
+
 // OnExpiry registers f to disconnect the client of a timed-out transaction; see [transaction.Table.OnExpiry].
 func (j JMS) OnExpiry(f func(why error)) { j.session.open.OnExpiry(f) }
 

@@ -43,6 +43,13 @@ func (m *Manager) NewTable(peer *dispatch.Peer) *Table {
 // it. It takes no lock.
 func (tb *Table) HoldsMemory() bool { return tb.memory.Load() > 0 }
 
+// Count returns the number of open transactions that the session has begun.
+func (tb *Table) Count() int {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return len(tb.byName)
+}
+
 // IsOpen reports whether the named transaction is open and available to the session.
 func (tb *Table) IsOpen(name string) bool {
 	table, t := tb.lockOwner(name)
