@@ -83,19 +83,76 @@ func TestSendsThatHoldUpAnAckWaitInTheirWindow(t *testing.T) {
 	})
 }
 
+// forwardInWindow sends a result for each delivery and then acknowledges it, like a JMS listener with a producer window.
+func (c *consumer) forwardInWindow(t *testing.T, sub *broker.Subscription, deliveries []broker.Delivery, to string) {
+	c.sess.JMS.SetSource(consumerSession, false)
+	for _, d := range deliveries {
+		require.NoError(t, c.sess.Send(queueNamed(to), jobMessage("result", 1000), "", fmt.Sprint(d.Tag)))
+		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
+	}
+	require.NoError(t, c.sess.Flush())
+	synctest.Wait()
+}
+
 // The results of a worker delay only its own acknowledgements, so they wait in line with the sends of other producers.
 func TestWorkerWithAWindowTakesTurns(t *testing.T) {
-	forEachFullLimit(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
+	const inputs = 20
+	forEachFullLimit(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
 		worker := attach(t, b)
-		worker.ackOne(t, "in", func() {
-			worker.sess.JMS.SetSource(consumerSession, false)
-			for i := range 5 {
-				require.NoError(t, worker.sess.Send(queueNamed("q"), jobMessage("result", 1000), "", strconv.Itoa(i)))
-			}
-		})
-		batontest.AdvanceClock(time.Hour)
-		require.Equal(t, map[string]uint64{"q": 3, "in": 1}, depths(b))
+		for range inputs - 1 {
+			log.Enqueue("in", jobMessage("input", 1))
+		}
+		sub := worker.subscribe(t, "in", broker.Individual, inputs)
+		worker.forwardInWindow(t, sub, worker.next(t, inputs), "q")
+		batontest.AdvanceClock(time.Minute)
+		require.LessOrEqual(t, log.Depth("q"), 4)
+
+		other := attach(t, b)
+		require.NoError(t, other.sess.Send(queueNamed("q"), jobMessage("other", 1000), "", "other"))
+		for range 4 {
+			c := attach(t, b)
+			c.ackOne(t, "q", func() {})
+			require.NoError(t, c.sess.Close(false))
+		}
+		require.Subset(t, other.outcomes(), map[string]error{"other": nil})
+		require.Greater(t, log.Depth("in"), inputs/2)
+		require.Less(t, log.Depth("in"), inputs)
+	})
+}
+
+func TestWorkerWithAWindowOutwaitsTheTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		for range 5 {
+			log.Enqueue("in", jobMessage("input", 1))
+		}
+		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: 30 * time.Second}))
+		worker := attach(t, b)
+		sub := worker.subscribe(t, "in", broker.Individual, 5)
+		worker.forwardInWindow(t, sub, worker.next(t, 5), "q")
+		batontest.AdvanceClock(time.Minute)
 		require.Empty(t, worker.evictions())
+		require.EqualValues(t, 3, b.Stats().WaitingSends)
+	})
+}
+
+func TestWorkersWithWindowsKeepAFullCycleMoving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4
+		log := brokertest.NewLog()
+		for range limit {
+			log.Enqueue("a", jobMessage("job", 1000))
+			log.Enqueue("b", jobMessage("job", 1000))
+		}
+		b := log.Broker(t, limited(policy.Limits{Messages: limit, Wait: policy.Unlimited}))
+		first, second := attach(t, b), attach(t, b)
+		fromA := first.subscribe(t, "a", broker.Individual, limit)
+		fromB := second.subscribe(t, "b", broker.Individual, limit)
+		for range 3 {
+			first.forwardInWindow(t, fromA, first.next(t, limit), "b")
+			second.forwardInWindow(t, fromB, second.next(t, limit), "a")
+			require.Zero(t, b.Stats().WaitingSends)
+		}
 	})
 }
 

@@ -60,6 +60,7 @@ type waitingOp struct {
 
 	since       time.Time        // start of the wait for limits.wait
 	isUnlimited bool             // the last attempt has found no time limit
+	takesTurns  bool             // the last attempt has left the excess to others; see windowedSends
 	memory      int64            // bytes that the operation counts against Core.waiting
 	spooled     int64            // bytes of the transaction that are in the spool
 	queued      bool             // the operation arrived behind another
