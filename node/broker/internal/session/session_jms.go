@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/dispatch"
 	"baton/node/broker/internal/queue"
@@ -69,6 +71,9 @@ func (j JMS) SetSource(session int64, synchronous bool) {
 
 // IsOpen reports whether the named transaction is open and available to the session.
 func (j JMS) IsOpen(name string) bool { return j.session.open.IsOpen(name) }
+
+// SetSilence records for how long the client of a connection that ends has been silent. Call it before the subscriptions end.
+func (j JMS) SetSilence(d time.Duration) { j.session.peer.Silence.Store(int64(d)) }
 
 // CountOpen returns the number of open transactions that the session has begun.
 func (j JMS) CountOpen() int { return j.session.open.Count() }
