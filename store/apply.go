@@ -46,18 +46,6 @@ func (s *Store) openIndex() error {
 	return s.applyRecoveredLog()
 }
 
-// applyRecoveredLog applies the batches that are known to be committed when the store opens. A halt is
-// not an error here, because the next call of Apply reports it.
-func (s *Store) applyRecoveredLog() error {
-	// Apply at least up to the applied position of the last trim, which is known to be committed.
-	// An index at a lower position may still refer to trimmed messages.
-	err := s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
-	if _, halted := errors.AsType[*HaltError](err); halted {
-		return nil
-	}
-	return err
-}
-
 // indexMismatch returns the reason why an index does not match the log, or "" if it matches. The
 // index and the log must have the same epoch at the applied position.
 func (s *Store) indexMismatch(ix *index.Index) string {
@@ -96,6 +84,7 @@ func (s *Store) openIndexFiles() (*index.Index, error) {
 		return ix, err
 	}
 	ix.OnCorruption = s.cfg.OnIndexCorruption
+	ix.Interrupted = s.isInterrupted
 	return ix, nil
 }
 
@@ -148,7 +137,7 @@ func (s *Store) rebuildIndex(upTo record.Position, skipped ...index.Skipped) err
 //
 // Apply rebuilds an index that it or a reader has found to be corrupt, even if there is nothing to
 // apply. It waits while the disk is full. It returns a [*HaltError] for a batch that cannot be
-// applied. Any other error is fatal for the node.
+// applied, and [ErrInterrupted] if Config.Interrupt ends it. Any other error is fatal for the node.
 func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -182,11 +171,15 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 // record for the failed batch. The caller holds s.applying or is opening the store.
 func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sink) error {
 	defer s.applyBuf.Reset()
-	for {
+	for chunk := 0; ; chunk++ {
 		applied, _ := ix.Applied()
 		s.log.ReleaseApplied(applied)
 		if applied >= to {
 			return nil
+		}
+		s.reportReplay(applied)
+		if chunk > 0 && s.isInterrupted() { // each call makes progress, so a short one completes
+			return ErrInterrupted
 		}
 		halt := s.halt.err
 		atFailedBatch := halt != nil && halt.Header.Position == applied

@@ -47,7 +47,7 @@ func (s *Store) retryApplyWhenSpaceFrees(notified, to record.Position, sink inde
 	return err
 }
 
-// checkStopped returns ErrAbandoned if the store is abandoned, or else ErrClosed if it is closed.
+// checkStopped returns ErrAbandoned, ErrClosed or ErrInterrupted if Apply must not wait any longer.
 func (s *Store) checkStopped() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,6 +56,8 @@ func (s *Store) checkStopped() error {
 		return ErrAbandoned
 	case s.mu.closed:
 		return ErrClosed
+	case s.isInterrupted():
+		return ErrInterrupted
 	}
 	return nil
 }

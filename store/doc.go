@@ -94,6 +94,9 @@
 // after such an error. The next Apply rebuilds the index up to the same position. Reads fail until
 // the new index is complete.
 //
+// A partly rebuilt index is a valid index at a lower position. After Config.Interrupt or a crash, the next
+// Open therefore continues the rebuild.
+//
 // # Skipped batches
 //
 // The index stages the changes of a batch, so an error or a panic leaves the index unchanged. Apply

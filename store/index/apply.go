@@ -67,6 +67,9 @@ func (ix *Index) Apply(raw []byte, sink Sink) error {
 			return ix.applyBeforeFailedBatch(err, raw, sink)
 		}
 		raw = rest
+		if ix.Interrupted != nil && ix.Interrupted() {
+			break
+		}
 	}
 	return nil
 }
@@ -96,7 +99,7 @@ func (ix *Index) applyBeforeFailedBatch(err error, raw []byte, sink Sink) error 
 }
 
 // applyChangeSet applies batches from the start of raw as one atomic change. It stops after it has
-// changed maxEdited index blocks, and returns the remaining batches.
+// changed maxEdited index blocks or expired writeExpiredIDs deduplication IDs, and returns the remaining batches.
 func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) {
 	c := &changeSet{
 		ix:           ix,
@@ -134,12 +137,12 @@ func (c *changeSet) copyPublishedState() {
 	c.paused = ix.mu.paused
 }
 
-// applyBatches adds batches to the change set until it has edited maxEdited blocks, and returns the
+// applyBatches adds batches to the change set until it has reached one of its limits, and returns the
 // remaining batches. It skips batches that are already applied, and returns ErrGap if one is missing.
 func (c *changeSet) applyBatches(raw []byte) (rest []byte, err error) {
 	rest = raw
 	for h, b := range record.Batches(raw) {
-		if len(c.editedBlocks) >= maxEdited {
+		if len(c.editedBlocks) >= maxEdited || len(c.expiredIDs) >= writeExpiredIDs { // a few KiB of log can expire millions of IDs
 			break
 		}
 		rest = rest[len(b):]

@@ -105,6 +105,9 @@ type Index struct {
 	// OnCorruption, if not nil, is called once, by the goroutine that marks the index as corrupt. It
 	// must not block. Set it before the first use of the index.
 	OnCorruption func(error)
+	// Interrupted, if not nil, is called between the change sets of one [Index.Apply]. If it returns true, Apply returns
+	// nil without applying the remaining batches. Set it before the first use of the index.
+	Interrupted func() bool
 
 	reading    sync.RWMutex          // held by Read, and exclusively to close the database; acquire before mu
 	corruption atomic.Pointer[error] // nil unless the index is marked as corrupt
