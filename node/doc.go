@@ -10,9 +10,10 @@
 //
 // # Startup and shutdown
 //
-// [Start] loads the credentials, checks that the client ports are free, and binds the replication and
-// admin ports. It then recovers the store and starts the ZooKeeper client, the replication server and
-// the admin server. An unreachable ZooKeeper does not make Start fail.
+// [New] loads the credentials, checks that the client ports are free, and binds the replication and
+// admin ports. It starts the ZooKeeper client, and an admin server that reports the node as starting. An
+// unreachable ZooKeeper does not make New fail. [Node.Open] then recovers the store, starts the replication
+// server, and completes the admin API; see startup.go.
 //
 // At shutdown, a leader first transfers leadership to an in-sync follower. The node then ends its role,
 // deletes its member znode, and closes the listeners and the store.

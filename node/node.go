@@ -45,7 +45,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// Node is one broker node. Create it with [Start], then call [Node.Run].
+// Node is one broker node. Create it with [New], then call [Node.Open] and [Node.Run].
 type Node struct {
 	cfg     Config // the configuration at startup; config has the current store and queue limits
 	config  *configReloader
@@ -76,6 +76,13 @@ type Node struct {
 	logs      *inspection.Inspector
 	faults    *faultlog.Log
 	service   *servicelog.Log
+
+	initialSize      int           // cluster size as far as it is known before Open
+	rebuildPercent   atomic.Int32  // progress of the index rebuild in Open, or noRebuild
+	storeInterrupted chan struct{} // see store.Config.Interrupt
+	interruptStore   func()        // closes storeInterrupted; may be called repeatedly
+
+	replListener net.Listener // bound by New; server owns it after Open
 
 	server   *repl.Server
 	admin    *admin.Server
@@ -111,11 +118,11 @@ type Node struct {
 // maxEvents is the number of events that a node keeps for consoles that connect later.
 const maxEvents = 4096
 
-// WaitForNames blocks until the host names that [Start] needs have resolved, and logs the names
+// WaitForNames blocks until the host names that [New] needs have resolved, and logs the names
 // that it waits for. It returns an [ErrConfig] error instead of waiting with an invalid
 // configuration, and the context's error if ctx ends.
 //
-// Start needs the names in the listen addresses. It needs the name of one ZooKeeper server only if
+// New needs the names in the listen addresses. It needs the name of one ZooKeeper server only if
 // it derives an advertised address from the route to ZooKeeper. A running node waits for all other
 // names. Its own advertised name, in particular, may exist only after the node has started.
 func WaitForNames(ctx context.Context, cfg Config) error {
@@ -127,11 +134,24 @@ func WaitForNames(ctx context.Context, cfg Config) error {
 	return hostnames.Wait(ctx, listen[:], cfg.ZK, cfg.advertisesOutboundIP(), cfg.Logger)
 }
 
-// Start opens the store and the listeners, and begins to connect to ZooKeeper. It fails if the
-// configuration is invalid, the data directory is locked or corrupt, or a port is in use. An
-// unreachable ZooKeeper is not an error; the node keeps retrying. If the configuration contains
-// host names, call [WaitForNames] first.
+// Start calls [New] and [Node.Open], for a caller that does not interrupt the start.
 func Start(cfg Config) (*Node, error) {
+	n, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Open(context.Background()); err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// New opens the listeners, and begins to connect to ZooKeeper. The admin port reports that the node is starting. The
+// caller must call [Node.Open] next, and may call only [Node.Reload] until it returns.
+//
+// New fails if the configuration is invalid, or a port is in use. An unreachable ZooKeeper is not an error; the node
+// keeps retrying. If the configuration contains host names, call [WaitForNames] first.
+func New(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -152,6 +172,8 @@ func Start(cfg Config) (*Node, error) {
 		stop:     &stopRequest{requested: make(chan struct{})},
 		replaced: make(chan struct{}, 1),
 		reload:   make(chan struct{}, 1),
+
+		storeInterrupted: make(chan struct{}),
 	}
 	for _, warning := range cfg.Warnings() {
 		cfg.Logger.Warn("suspicious configuration", "warning", warning)
@@ -160,18 +182,20 @@ func Start(cfg Config) (*Node, error) {
 	n.config = newConfigReloader(cfg, n.events)
 	n.state.self = cfg.ID
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
-	if err := n.openComponents(); err != nil {
+	n.rebuildPercent.Store(noRebuild)
+	n.interruptStore = sync.OnceFunc(func() { close(n.storeInterrupted) })
+	if err := n.listen(); err != nil {
 		n.close()
 		return nil, err
 	}
 	return n, nil
 }
 
-// openComponents starts the components in dependency order. After an error, the caller must call
-// close.
-func (n *Node) openComponents() (err error) {
-	cfg := n.cfg
-	n.certs, n.users, err = openCredentials(cfg, n.events)
+// listen creates the components that do not need the store, and starts the admin server. After an error, the caller
+// must call close.
+func (n *Node) listen() (err error) {
+	cfg := &n.cfg
+	n.certs, n.users, err = openCredentials(*cfg, n.events)
 	if err != nil {
 		return err
 	}
@@ -179,49 +203,54 @@ func (n *Node) openComponents() (err error) {
 		return err
 	}
 	n.host = host.Detect(cfg.ZK)
-	replLn, adminLn, err := n.openPorts()
+	var adminLn net.Listener
+	n.replListener, adminLn, err = n.openPorts()
 	if err != nil {
 		return err
 	}
 	n.reportStart()
 
-	if cfg.FS == nil {
-		cfg.FS = vfs.OS{}
-	}
-	n.disk = vfs.NewWatch(cfg.FS)
-	opened := make(chan struct{})
-	defer close(opened)
-	go n.warnWhileDiskBlocks(opened)
-	progress := progressrecord.File{FS: n.disk, Dir: cfg.DataDir}
-	// After a membership change, only the progress record shows the size of the cluster.
-	hasPeers := cfg.Replicas > 1 || len(progress.Read().Members) > 1
-	if err := n.openStore(hasPeers); err != nil {
-		return errors.Join(err, replLn.Close(), adminLn.Close())
-	}
-
 	n.zk, err = cfg.connectZooKeeper()
 	if err != nil {
-		return errors.Join(err, replLn.Close(), adminLn.Close())
+		return errors.Join(err, adminLn.Close())
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, RefuseActiveMQ: true, Logger: cfg.Logger})
-	n.progress = progressrecord.Load(progressrecord.Config{
-		File:      progress,
-		Group:     n.group,
-		Timeout:   cfg.SessionTimeout,
-		ClusterID: n.clusterID,
-		Logger:    cfg.Logger,
-	})
-	n.service = n.newServiceLog(cfg.FS)
-	n.createMonitors()
+	n.zkAuth = n.newZKPassword()
 
-	n.server, err = n.newReplServer(replLn)
-	if err != nil {
-		return errors.Join(err, replLn.Close(), adminLn.Close())
-	}
-
-	// The admin server starts last, because its handlers use all other components.
+	n.disk = vfs.NewWatch(n.fileSystem())
+	loaded := make(chan struct{})
+	defer close(loaded)
+	go n.warnWhileDiskBlocks(loaded)
+	// After a membership change, only the progress record shows the size of the cluster.
+	n.initialSize = max(cfg.Replicas, len(n.progressFile().Read().Members))
+	n.revocations = n.newRevoker()
 	n.audit = audit.Open(cfg.DataDir, cfg.ID, cfg.Logger)
 	n.admin = n.startAdmin(adminLn)
+	return nil
+}
+
+// fileSystem returns the file system of the data directory. Unlike n.disk, it does not observe the calls.
+func (n *Node) fileSystem() vfs.FS {
+	if n.cfg.FS == nil {
+		return vfs.OS{}
+	}
+	return n.cfg.FS
+}
+
+func (n *Node) progressFile() progressrecord.File {
+	return progressrecord.File{FS: n.disk, Dir: n.cfg.DataDir}
+}
+
+// createComponents creates the remaining components in dependency order, after the store is open. After an error, the
+// caller must call close.
+func (n *Node) createComponents() (err error) {
+	n.service = n.newServiceLog(n.fileSystem())
+	n.createMonitors()
+	n.server, err = n.newReplServer(n.replListener)
+	if err != nil {
+		return err
+	}
+	n.admin = n.completeAdmin() // last, because its handlers use all other components
 	return nil
 }
 
@@ -242,8 +271,6 @@ func (n *Node) newReplServer(ln net.Listener) (*repl.Server, error) {
 // createMonitors creates the components that observe the node and the cluster. They need the store and
 // the election group.
 func (n *Node) createMonitors() {
-	n.revocations = n.newRevoker()
-	n.zkAuth = n.newZKPassword()
 	n.watchdog = n.newWatchdog()
 	n.prober = n.newProber()
 	n.ports = n.newPortMonitor()
@@ -280,8 +307,9 @@ func (n *Node) openPorts() (replLn, adminLn net.Listener, err error) {
 
 // openStore recovers the store and creates the components that work on it. If the node has peers,
 // a corrupt log is quarantined, because a leader can replace it.
-func (n *Node) openStore(hasPeers bool) (err error) {
+func (n *Node) openStore() (err error) {
 	cfg := &n.cfg
+	hasPeers := n.initialSize > 1
 	n.store, err = store.Open(store.Config{
 		Dir:               cfg.DataDir,
 		FS:                n.disk,
@@ -290,6 +318,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 		Quarantine:        hasPeers,
 		DurableCommits:    n.durableCommits(hasPeers),
 		OnIndexCorruption: n.handleIndexCorruption,
+		OnReplay:          n.recordRebuild,
+		Interrupt:         n.storeInterrupted,
 		Logger:            cfg.Logger,
 	})
 	if err != nil {
@@ -307,6 +337,13 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.trimmer = n.newTrimmer()
 	n.logs = inspection.New(n.store, store.Config{Dir: cfg.DataDir, FS: cfg.FS})
 	n.state.setInitialEpoch(uint64(n.sealedEpoch()))
+	n.progress = progressrecord.Load(progressrecord.Config{
+		File:      n.progressFile(),
+		Group:     n.group,
+		Timeout:   cfg.SessionTimeout,
+		ClusterID: n.clusterID,
+		Logger:    cfg.Logger,
+	})
 	return nil
 }
 
@@ -338,6 +375,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 
 	cancel()
+	n.interruptStore() // the applier may be rebuilding the index
 	closeErr := n.closeWithDiskTimeout(func() { n.finishStop(loops, requested) })
 	err = errors.Join(err, closeErr)
 	if err == nil && n.stop.cause() == adminapi.CauseRestart {
@@ -472,7 +510,7 @@ func (l appliedLog) TruncateTo(to record.Position) error {
 func (n *Node) runApplier(ctx context.Context) {
 	for {
 		err := n.applier.Run(ctx)
-		if err == nil {
+		if err == nil || errors.Is(err, store.ErrInterrupted) {
 			return
 		}
 		switch {

@@ -65,6 +65,9 @@ func (n *Node) reloadLimits(requested bool) (mayBeIncomplete bool) {
 // the current permissions to the remaining clients.
 func (n *Node) closeRejected() {
 	n.admin.CloseRevoked()
+	if n.server == nil { // the node is opening its store
+		return
+	}
 	n.server.CloseIf(func(nc net.Conn) bool {
 		c, ok := nc.(*certs.Conn)
 		return ok && c.CheckCertificate() != nil

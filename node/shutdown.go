@@ -117,6 +117,8 @@ func (n *Node) closeNetwork() {
 		}
 		if n.server != nil {
 			n.logCloseError("replication listener", n.server.Close())
+		} else if n.replListener != nil {
+			n.logCloseError("replication listener", n.replListener.Close())
 		}
 	})
 }

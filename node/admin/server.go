@@ -70,6 +70,9 @@ type Config struct {
 	// MaxConnections is the number of connections at which a new one evicts another. Zero and larger
 	// values mean ConnectionsMax.
 	MaxConnections int
+	// Startup is set only for a node that is opening its store. The server then needs no Reporter and no other component
+	// that uses the store, and refuses the requests for them. [Server.Replace] ends that state.
+	Startup func() adminapi.Startup
 
 	Reporter   Reporter
 	Controller Controller
@@ -101,10 +104,8 @@ type Config struct {
 
 // Server is a running admin HTTP server.
 type Server struct {
+	*port
 	cfg     Config
-	http    *http.Server
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
 	running sync.Map // set of the *certs.Conn that have a running request
 	streams sync.Map // set of *atomic.Uint64, each with the last sequence number that an event stream has sent
 
@@ -113,25 +114,45 @@ type Server struct {
 	denials struct{ known, anonymous auth.LogLimiter }
 }
 
-// Start serves on cfg.Listener in the background until [Server.Close] is called.
-func Start(cfg Config) *Server {
+// port is the part of a [Server] that outlasts [Server.Replace].
+type port struct {
+	http    *http.Server
+	handler atomic.Pointer[http.HandlerFunc]
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+}
+
+func (p *port) serveHTTP(w http.ResponseWriter, r *http.Request) { p.handler.Load().ServeHTTP(w, r) }
+
+// newServer returns a server that handles all further requests to p.
+func newServer(cfg Config, p *port) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	ctx, cancel := context.WithCancel(context.Background())
-	s := &Server{cfg: cfg, cancel: cancel}
+	s := &Server{port: p, cfg: cfg}
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
+		if cfg.Startup != nil {
+			rt.handler = s.startingHandler(rt)
+		}
 		rt.handler = requireValidParameters(rt)
 		mux.HandleFunc(rt.pattern, s.handlePanics(rt, s.requireRole(rt)))
 	}
+	p.handler.Store(new(trackConn(s.refuseRebinding(mux))))
+	return s
+}
+
+// Start serves on cfg.Listener in the background until [Server.Close] is called.
+func Start(cfg Config) *Server {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := newServer(cfg, &port{cancel: cancel})
 	s.http = &http.Server{
-		Handler:           trackConn(s.refuseRebinding(mux)),
+		Handler:           http.HandlerFunc(s.serveHTTP),
 		ConnContext:       withConn,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       requestTimeout, // ends with the body, so it does not limit the handler
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    16 << 10,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	table := connlimit.New(connlimit.Config{
 		Conns:    min(cmp.Or(cfg.MaxConnections, ConnectionsMax), ConnectionsMax),

@@ -22,6 +22,7 @@ func (e QuorumRiskError) Error() string { return string(e) }
 // Reasons for which a member does not count toward a quorum, as phrases that follow its ID.
 const (
 	ReasonDown         = "is down"
+	ReasonStarting     = "is starting"
 	ReasonNoResponse   = "does not respond"
 	ReasonDisconnected = "is not connected to the leader"
 	ReasonOutOfSync    = "is not in sync"
@@ -78,6 +79,9 @@ func (a *Availability) addReports(nodes []NodeReport) (members Membership, leade
 		switch {
 		case s == nil && n.Unreachable == NodeDown:
 			a.Unavailable[n.Node] = ReasonDown
+			continue
+		case s == nil && n.Startup != nil:
+			a.Unavailable[n.Node] = ReasonStarting
 			continue
 		case s == nil:
 			a.Unavailable[n.Node] = ReasonNoResponse

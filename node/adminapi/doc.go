@@ -29,6 +29,8 @@
 // and the identity endpoint need no authentication. On a plaintext port without a users file,
 // anonymous clients have the view role if the node has a token, and the admin role otherwise.
 //
+// Until a node has opened its store, the endpoints under /v1 return an [Error] with a [Startup].
+//
 // A response with a status other than 2xx contains an [Error]. Times are in RFC 3339 format with
 // nanoseconds unless documented otherwise. Log positions are byte offsets.
 //

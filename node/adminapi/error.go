@@ -6,6 +6,8 @@ import "errors"
 type Error struct {
 	Code    string `json:"code"` // one of the codes in ErrorCodes
 	Message string `json:"message"`
+	// Startup is set only with [CodeStarting].
+	Startup *Startup `json:"startup,omitempty"`
 	cause   error
 }
 
@@ -37,6 +39,7 @@ const (
 	CodeFailed          = "failed"
 	CodeBusy            = "busy"
 	CodeRetryLater      = "not_now"
+	CodeStarting        = "starting"
 	CodeNoQuorum        = "no_quorum"
 	CodeInDoubt         = "in_doubt"
 	CodeFull            = "full"
@@ -70,6 +73,7 @@ var ErrorCodes = []struct {
 	{CodeFailed, 500, "The operation failed for another reason."},
 	{CodeBusy, 503, "The node has reached a limit. Try again later."},
 	{CodeRetryLater, 503, "An election, a membership change or a ZooKeeper outage prevents the operation. Try again later."},
+	{CodeStarting, 503, "The node is opening its store. `startup.rebuild_percent` is the progress of an index rebuild. Try again later."},
 	{CodeNoQuorum, 503, "The leader has no quorum."},
 	{CodeInDoubt, 503, "The operation was interrupted, and may or may not take effect."},
 	{CodeFull, 503, "The queue or the store is full."},

@@ -26,6 +26,7 @@ type NodeReport struct {
 	UnhealthyReason string        // the problem that the node has published in ZooKeeper
 	DiskFault       DiskFault     // the disk fault that the node has published in ZooKeeper
 	Expired         *Security     // result of ExpiredCertificateOf for the failed request
+	Startup         *Startup      // result of StartupOf for the failed request
 	ClockOffset     time.Duration // the node's clock minus the caller's clock
 	Latency         time.Duration // duration of the request, which bounds the error of ClockOffset
 }

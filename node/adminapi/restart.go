@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/pkg/textfmt"
+	"baton/zkclient/resolver"
 )
 
 // The ways in which a node ends on request. They are the values of the field "reason" of a
@@ -27,10 +28,8 @@ const (
 	// node stays down. The limit is shorter than the liveness probe of the Kubernetes manifests allows.
 	DefaultKillDelay = 10 * time.Second
 	MaxKillDelay     = 30 * time.Second
-	// DefaultReturnTimeout is the default time in which a restarted node must start and catch up.
+	// DefaultReturnTimeout is the default of [Cluster.ReturnTimeout].
 	DefaultReturnTimeout = time.Minute
-
-	returnPollInterval = 100 * time.Millisecond
 )
 
 // StopNotice tells an operator how a stopped node returns.
@@ -108,7 +107,10 @@ type Cluster struct {
 	Nodes map[string]string // admin addresses by node ID
 	HTTP  *http.Client
 	Force bool // skip the quorum check
-	// ReturnTimeout is the time in which a restarted node must start and catch up. It must be positive.
+	// Network is the network that HTTP uses; nil means the operating system's.
+	Network resolver.Network
+	// ReturnTimeout is the time in which a restarted node must return, and then again the time in which it must catch up.
+	// It must be positive. It does not limit the opening of the store.
 	ReturnTimeout time.Duration
 	// Progress, if not nil, receives a sentence for each step of a restart.
 	Progress func(node, text string)
@@ -208,59 +210,6 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) (StopResul
 	return result, c.awaitRestarted(ctx, id, step, old.StartedAt)
 }
 
-// awaitRestarted waits for up to c.ReturnTimeout until a restarted node is in sync, and reports the progress.
-// oldStart is the start time of the previous process. step is appended to the progress messages.
-func (c Cluster) awaitRestarted(ctx context.Context, id, step string, oldStart time.Time) error {
-	deadline := time.Now().Add(c.ReturnTimeout)
-	reportedStart := false
-	for {
-		started, notReadyReason := restartProgress(c.reports(ctx), id, oldStart)
-		switch {
-		case ctx.Err() != nil:
-			return fmt.Errorf("stopped waiting for %s: %w", id, ctx.Err())
-		case notReadyReason == "":
-			c.report(id, id+" is in sync"+step)
-			return nil
-		case time.Now().After(deadline) && !started:
-			return fmt.Errorf("%s did not return within %v (%s): see its log on its host", id, c.ReturnTimeout, notReadyReason)
-		case time.Now().After(deadline):
-			return fmt.Errorf("%s did not catch up within %v (%s): see baton node logs %[1]s", id, c.ReturnTimeout, notReadyReason)
-		case started && !reportedStart:
-			reportedStart = true
-			c.report(id, id+" has started and is catching up"+step)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(returnPollInterval):
-		}
-	}
-}
-
-// restartProgress returns the state of the restart of node id. started is true if the new process
-// responds. notReadyReason explains why the node is not in sync yet, and is "" once it is.
-//
-// oldStart is the start time of the old process. The process ID cannot identify that process, because a
-// restart keeps the ID.
-func restartProgress(reports []NodeReport, id string, oldStart time.Time) (started bool, notReadyReason string) {
-	i := slices.IndexFunc(reports, func(r NodeReport) bool { return r.Node == id })
-	if i < 0 { // the reports omit only the nodes that deny access
-		return false, "it denies access"
-	}
-	s := reports[i].Status
-	availability := AvailabilityOf(reports)
-	switch {
-	case s == nil:
-		return false, reports[i].Error
-	case s.StartedAt.Equal(oldStart):
-		return false, "the old process is still stopping"
-	case !s.Ready:
-		return true, s.NotReadyReason
-	case availability.Leader == "" || availability.Unavailable[id] != "":
-		return true, "no leader reports it as in sync"
-	}
-	return true, ""
-}
-
 // reserveStop checks the quorum and asks the leader whether a node may stop. The leader decides one
 // request at a time, so a check that has become outdated cannot cost the quorum. With c.Force, it still
 // informs the leader, but always returns nil.
@@ -300,7 +249,7 @@ func (c Cluster) reports(ctx context.Context) []NodeReport {
 				list[i] = NodeReport{Node: id, Status: &s}
 			case errors.Is(err, ErrDenied): // the entry stays empty, and is deleted below
 			default:
-				list[i] = NodeReport{Node: id, Unreachable: AbsenceOf(err), Error: err.Error()}
+				list[i] = NodeReport{Node: id, Unreachable: AbsenceOf(err), Error: err.Error(), Startup: StartupOf(err)}
 			}
 		})
 	}

@@ -18,7 +18,7 @@ import (
 
 // Values of Status.Role.
 const (
-	RoleStarting = "starting" // the node is recovering its store or joining the election group
+	RoleStarting = "starting" // the node has opened its store and is joining the election group; see also Startup
 	RoleElecting = "electing" // the node has no leader to follow
 	RoleFollower = "follower"
 	RoleLearner  = "learner" // the node replicates, but does not count toward a quorum

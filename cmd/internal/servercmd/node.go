@@ -220,7 +220,7 @@ func runProcess(ctx context.Context, cfg node.Config, log *logWriter) error {
 func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
 	cli.OnHangup(ctx, func() {
-		if n := running.Load(); n != nil { // a node that is still starting needs no reload
+		if n := running.Load(); n != nil { // a node that does not exist yet needs no reload
 			cfg.Logger.Info("SIGHUP received, reloading certificates, users and limits")
 			n.Reload()
 		}
@@ -238,11 +238,19 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		return startupError(err)
 	}
 	_ = extendSystemdTimeout(maxStartTime) // the notice of readiness reports an unusable socket
-	n, err := node.Start(cfg)
+	n, err := node.New(cfg)
 	if err != nil {
 		return startupError(err)
 	}
 	running.Store(n)
+	err = n.Open(ctx)
+	if errors.Is(err, node.ErrStopped) {
+		cfg.Logger.Info("node stopped during startup")
+		return nil
+	}
+	if err != nil {
+		return startupError(err)
+	}
 	logCronTimeZone(cfg)
 
 	if err := notifySystemd("READY=1"); err != nil {

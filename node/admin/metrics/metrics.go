@@ -27,9 +27,14 @@ type Source interface {
 
 // Handler serves GET /metrics in the Prometheus text format.
 func Handler(src Source) http.Handler {
+	return handlerFor(collector{src: src, queueSeries: &seriesSet{}, topicSeries: &seriesSet{}})
+}
+
+// handlerFor serves the metrics of c, the Go runtime and the process.
+func handlerFor(c prometheus.Collector) http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(
-		collector{src: src, queueSeries: &seriesSet{}, topicSeries: &seriesSet{}},
+		c,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
@@ -190,6 +195,7 @@ func collectNode(out output, s *adminapi.Status) {
 	inactive := s.State == adminapi.StatePromoting || s.State == adminapi.StateHalted
 	out.gauge(leader, boolToFloat(s.Role == adminapi.RoleLeader && !inactive))
 	out.gauge(ready, boolToFloat(s.Ready))
+	out.gauge(starting, 0)
 	out.gauge(halted, boolToFloat(s.Halt != nil))
 	out.gauge(buildInfo, 1, s.Version)
 	out.gauge(settingsHash, float64(crc32.ChecksumIEEE([]byte(s.Settings))))

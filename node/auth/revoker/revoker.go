@@ -107,6 +107,7 @@ type Revoker struct {
 
 	peers     atomic.Pointer[map[string]string] // last known admin addresses of the other members, by node ID
 	fromPeers atomic.Pointer[revocation.List]   // union of the other members' lists; see pollPeers
+	observed  atomic.Pointer[revocation.List]   // ZooKeeper's list as Observe has read it; empty after the first sync
 
 	updating sync.Mutex // serializes changes of list
 	saving   sync.Mutex // serializes writes of the local file
@@ -130,6 +131,7 @@ func New(cfg Config) *Revoker {
 	v := &Revoker{cfg: cfg, wake: make(chan struct{}, 1), unsaved: make(chan struct{}, 1), synced: make(chan struct{})}
 	v.list.Store(&revocation.List{})
 	v.fromPeers.Store(&revocation.List{})
+	v.observed.Store(&revocation.List{})
 	v.peers.Store(&map[string]string{})
 	v.digest.Store(digestWithoutTLS)
 	v.load()
@@ -260,6 +262,7 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		id := v.cfg.ClusterID()
 		foreign := id != "" && snap.Cluster != nil && snap.Cluster.ClusterID != id
 		if foreign {
+			v.observed.Store(&revocation.List{})
 			return errors.New("the ZooKeeper path belongs to another cluster")
 		}
 
@@ -271,6 +274,7 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		stored, _ := revocation.Decode(data) // a malformed list is replaced
 		now := time.Now().UTC()
 		merged := v.apply(stored)
+		v.observed.Store(&revocation.List{})
 		v.syncedOnce.Do(func() { close(v.synced) })
 		v.rememberPeers(snap, merged.Membership.Nodes)
 		if snap.Cluster == nil {
@@ -360,7 +364,8 @@ func (v *Revoker) CheckLeader(conn net.Conn, c revocation.Certificate) error {
 // CheckPeer returns an error if the certificate of a replication peer is revoked. The leader checks
 // the peer's membership separately, because a joining node is not a member yet.
 func (v *Revoker) CheckPeer(c revocation.Certificate) error {
-	return cmp.Or(v.list.Load().Check(c), v.fromPeers.Load().Check(c))
+	// Read v.observed first, because syncWith moves its entries to v.list.
+	return cmp.Or(v.observed.Load().Check(c), v.list.Load().Check(c), v.fromPeers.Load().Check(c))
 }
 
 // CheckClient returns an error if a certificate grants no access to the client and admin ports.
@@ -375,7 +380,7 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 	if c.Kind == revocation.User && v.cfg.Users != nil {
 		return v.cfg.Users.Users().CheckCertificate(c)
 	}
-	members := v.list.Load().Membership.Nodes
+	members := v.members()
 	isOtherNode := c.Kind == revocation.Node && c.Name != v.cfg.Node
 	membersKnown := len(members) > 0
 	if isOtherNode && membersKnown && !slices.Contains(members, c.Name) {
