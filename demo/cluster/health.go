@@ -78,6 +78,7 @@ func nodeReportOf(p Process, last NodeStatus) adminapi.NodeReport {
 	case last.Err != nil:
 		report.Unreachable = adminapi.AbsenceOf(last.Err)
 		report.Error = last.Err.Error()
+		report.Startup = adminapi.StartupOf(last.Err)
 	case p.PID != last.Status.PID: // the status is that of an earlier process
 		report.Unreachable = adminapi.NodeStarting
 	default:

@@ -88,13 +88,13 @@ func (f *finder) wasQueried(node string) bool {
 func (f *finder) availabilityDuringElection() Condition {
 	voters := f.classifyVoters()
 	switch {
-	case len(voters.down) > f.toleratedFailures() || f.Outage.Cause != "":
+	case voters.absent() > f.toleratedFailures() || f.Outage.Cause != "":
 		return Inquorate
 	case f.leader != nil:
 		return Promoting
 	case voters.allDisconnected():
 		return Leaderless
-	case len(voters.down)+voters.disconnected > f.toleratedFailures():
+	case voters.absent()+voters.disconnected > f.toleratedFailures():
 		return Inquorate
 	}
 	return Leaderless

@@ -117,7 +117,7 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	}
 	p := Problem{
 		Kind:   QuorumLost,
-		Remedy: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
+		Remedy: "Start or reconnect " + cmp.Or(strings.Join(f.withoutStartingNodes(q.Missing), " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s)%s", leader.Node, cause, effect),
 	}
 	f.setNoQuorumRemedy(&p, leader)
@@ -173,7 +173,10 @@ func (f *finder) addNoLeader() {
 	p.reason = f.explainNoLeader()
 	cause := p.reason
 	switch {
-	case len(voters.down) > f.toleratedFailures():
+	case voters.absent() > f.toleratedFailures() && len(voters.starting) > 0: // f.Outage has the remedy
+		p.Command = command("status --watch")
+		cause = fmt.Sprintf("%d of %d nodes can vote, %d required", voters.reachable-voters.disconnected, replicas, required)
+	case voters.absent() > f.toleratedFailures():
 		p.Command = ""
 		p.Remedy = "Start or reconnect " + cmp.Or(strings.Join(voters.down, " or "), "the nodes") + "."
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", voters.reachable, replicas, required)
@@ -199,10 +202,14 @@ func (f *finder) addNoLeader() {
 // voterStates describes which nodes can take part in an election.
 type voterStates struct {
 	down         []string             // sorted IDs of the nodes that are down
-	reachable    int                  // number of running nodes, without the known non-members
+	starting     []string             // sorted IDs of the nodes that are opening their stores
+	reachable    int                  // number of the other running nodes, without the known non-members
 	disconnected int                  // number of reachable nodes that have started but have no ZooKeeper connection
 	responding   *adminapi.NodeReport // last member that has a status, or nil
 }
+
+// absent returns the number of nodes that are down or starting.
+func (v voterStates) absent() int { return len(v.down) + len(v.starting) }
 
 // allDisconnected reports whether some nodes run, and none of them has a ZooKeeper connection.
 func (v voterStates) allDisconnected() bool { return v.reachable > 0 && v.disconnected == v.reachable }
@@ -215,6 +222,8 @@ func (f *finder) classifyVoters() voterStates {
 		switch {
 		case s == nil && n.Unreachable.IsRejection(): // a rejection shows that the node is running
 			voters.reachable++
+		case isStarting(n):
+			voters.starting = append(voters.starting, n.Node)
 		case s == nil || n.ExpectedDown:
 			voters.down = append(voters.down, n.Node)
 		case !f.isNonMember(n):
@@ -226,6 +235,7 @@ func (f *finder) classifyVoters() voterStates {
 		}
 	}
 	slices.Sort(voters.down)
+	slices.Sort(voters.starting)
 	return voters
 }
 

@@ -101,6 +101,11 @@ func (f *finder) replicas() int {
 	for s := range f.members {
 		replicas = max(replicas, s.Quorum.Replicas)
 	}
+	for _, n := range f.Nodes {
+		if replicas == 0 && n.Startup != nil { // a starting node knows only an earlier number
+			replicas = max(n.Startup.Replicas, len(f.Nodes))
+		}
+	}
 	return cmp.Or(replicas, len(f.Nodes))
 }
 
@@ -182,7 +187,7 @@ func (f *finder) checkMissingStatuses() {
 	if f.unavailable != Undetermined || f.witness != nil || len(f.unobserved) > 0 {
 		return
 	}
-	missing := f.replicas()
+	missing := f.replicas() - len(f.classifyVoters().starting)
 	for range f.members {
 		missing--
 	}

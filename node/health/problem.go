@@ -315,6 +315,7 @@ func newFinder(c Cluster) *finder {
 	for s := range f.members {
 		f.Epoch = max(f.Epoch, s.Epoch)
 	}
+	f.Outage = f.outageWithStartingNodes()
 	f.leader = f.findLeader()
 	f.witness = f.findWitness()
 	return f

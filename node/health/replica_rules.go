@@ -207,9 +207,6 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 	if n != nil && !n.Unreachable.IsRejection() {
 		state = stateOf(*n)
 	}
-	if n != nil && n.Unreachable == adminapi.NodeStarting {
-		state = startingState
-	}
 	seen := f.LastSeen[id]
 	if seen.IsZero() && f.leader == nil && f.wasLastLeader(id) { // another node may have failed during the outage
 		withoutLeader, _ := f.outageAge()
@@ -223,6 +220,11 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 	if stoppedFor := f.observedAge(RedundancyLost, id); stoppedFor != unknownAge {
 		age = stoppedFor
 		p.AtLeast = false
+	}
+
+	if n != nil && isStarting(*n) {
+		f.addStartingReplica(p, age, n)
+		return
 	}
 
 	p.Remedy = "Start or reconnect " + id + "."
@@ -313,7 +315,7 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 
 // describeUnreachable describes a node without a status, as a phrase such as "is down".
 func describeUnreachable(n adminapi.NodeReport) string {
-	return "is " + stateOf(n) + prefixed(": ", cmp.Or(publishedProblem(&n), n.Error))
+	return "is " + stateOf(n) + prefixed(": ", cmp.Or(activityOf(&n), publishedProblem(&n), n.Error))
 }
 
 // stateOf returns the state of a node without a status, such as "down".

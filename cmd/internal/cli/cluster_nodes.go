@@ -121,12 +121,19 @@ func (c Cluster) describeMissingLeader() string {
 	}
 	unreachable := slices.DeleteFunc(c.NodeIDs(), func(id string) bool {
 		n, ok := c.Node(id)
-		return ok && n.Err == nil
+		return ok && n.Responds()
 	})
-	if len(unreachable) == 0 {
+	var causes []string
+	for _, startup := range c.Startups() {
+		causes = append(causes, startup.String())
+	}
+	if len(unreachable) > 0 {
+		causes = append(causes, "unreachable: "+strings.Join(unreachable, ", "))
+	}
+	if len(causes) == 0 {
 		return "the cluster has no leader"
 	}
-	return "no leader (unreachable: " + strings.Join(unreachable, ", ") + ")"
+	return "no leader (" + strings.Join(causes, "; ") + ")"
 }
 
 // Leader returns the node that reports itself as leader with the highest epoch.

@@ -93,6 +93,9 @@ func discover(ctx context.Context, target Target, needStatus bool) (cluster Clus
 	if err := cancellation(ctx); err != nil {
 		return Cluster{}, err
 	}
+	if !needStatus && err == nil && !cluster.Snapshot.Connected && len(cluster.RespondingAddresses()) == 0 {
+		return cluster, Exit(ExitUnreachable, fmt.Errorf("no node has started yet: %s", cluster.describeErrors()))
+	}
 	if errors.Is(err, errNoResponse) {
 		return cluster, Exit(ExitUnreachable, cluster.explainNoResponse(target, err))
 	}

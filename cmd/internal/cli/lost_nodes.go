@@ -40,3 +40,8 @@ func (c Cluster) QueryLastAddresses(ctx context.Context, target Target, ids []st
 	}
 	return append(queried, queryEach(ctx, target, pending, book, nodeTimeout)...)
 }
+
+// UnidentifiedEndpoints returns the failed requests to the endpoints whose node ID is unknown.
+func (c Cluster) UnidentifiedEndpoints() []Node {
+	return slices.DeleteFunc(slices.Concat(c.Nodes, c.Absent), Node.hasID)
+}

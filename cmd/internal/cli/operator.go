@@ -159,7 +159,7 @@ func (o *OperatorFlags) NodeOf(cluster Cluster, id string) (*adminapi.Client, er
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s does not respond at any address in --endpoints", id))
 	case !listed:
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s %s: see baton status", id, MemberDown))
-	case errors.Is(n.Err, adminapi.ErrIncompatible):
+	case n.Startup() != nil, errors.Is(n.Err, adminapi.ErrIncompatible):
 		return nil, Exit(ExitUnreachable, n.Err)
 	case n.Err != nil:
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s is unreachable: %w", id, n.Err))

@@ -92,7 +92,7 @@ func (c *Cluster) queryReferredNodes(ctx context.Context, target Target, book Ad
 	leader := c.linkedLeader()
 	referred := c.referredNodes(leader, withPeers)
 	for _, n := range queryEach(ctx, target, referred, book, nodeTimeout) {
-		responded := n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied) || errors.Is(n.Err, adminapi.ErrIncompatible)
+		responded := n.Responds() || errors.Is(n.Err, adminapi.ErrDenied) || errors.Is(n.Err, adminapi.ErrIncompatible)
 		isLeader := n.Member.Data.Node == leader.Member.Data.Node
 		// With --endpoints, the other published addresses may be unreachable by design.
 		if responded || isLeader || !target.endpointsOnly() {
@@ -113,12 +113,13 @@ func (c *Cluster) queryMembersWithoutSession(ctx context.Context, target Target,
 	lacksAddress := false
 	for _, id := range slices.Sorted(maps.Keys(record.Members)) {
 		_, wasQueried := c.Node(id)
+		address := cmp.Or(book.Admin[id], c.reportedAddress(id))
 		switch {
 		case wasQueried:
-		case book.Admin[id] == "":
+		case address == "":
 			lacksAddress = true
 		default:
-			candidates = append(candidates, nodeAt(id, book.Admin[id]))
+			candidates = append(candidates, nodeAt(id, address))
 		}
 	}
 	for _, address := range target.Endpoints {
@@ -131,6 +132,8 @@ func (c *Cluster) queryMembersWithoutSession(ctx context.Context, target Target,
 	book.ClusterID = record.ClusterID
 	for _, n := range queryEach(ctx, target, candidates, book, nodeTimeout) {
 		switch {
+		case n.Startup() != nil:
+			c.addNode(n)
 		case n.Err != nil:
 			c.Absent = append(c.Absent, n)
 		case book.checkNode(n.Member.Data.Node, n.Status) == nil: // an endpoint may belong to another cluster
@@ -177,7 +180,7 @@ func queryEach(ctx context.Context, target Target, nodes []Node, book AddressBoo
 			defer cancel()
 			n := &nodes[i]
 			n.query(ctx, target, book)
-			if n.Err == nil {
+			if n.Responds() {
 				gracePeriod := max(nodeTimeout-n.Latency, n.Latency)
 				time.AfterFunc(gracePeriod, stopWaiting)
 			}
@@ -248,6 +251,8 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 
 	hasMemberRecord := n.Member.Eid != ""
 	switch {
+	case n.Startup() != nil:
+		n.identifyStarting()
 	case hasMemberRecord:
 		if n.Err == nil && n.Status.Node != data.Node {
 			n.Err = fmt.Errorf(
@@ -305,7 +310,7 @@ func (c *Cluster) addNode(n Node) {
 			continue
 		}
 		if old.Err != nil {
-			if n.Err == nil {
+			if n.Err == nil || (n.Responds() && !old.Responds()) {
 				c.Nodes[i] = n
 			}
 			return
@@ -405,7 +410,7 @@ func (c Cluster) accessError() (denial error) {
 // checkResponses returns an error if no node has responded, or if the nodes belong to different
 // clusters.
 func (c Cluster) checkResponses() error {
-	if len(c.RespondingAddresses()) == 0 {
+	if !slices.ContainsFunc(c.Nodes, Node.Responds) {
 		return errNoResponse
 	}
 	clusterID := ""
@@ -480,7 +485,7 @@ func (c *Cluster) nodeForMember(m group.Member) Node {
 	if i >= 0 {
 		n = c.Nodes[i] // two processes may have the same node ID
 	}
-	if queried && n.Err == nil {
+	if queried && n.Responds() {
 		m.Data.Admin = n.Member.Data.Admin // the published address may be unreachable from this host
 	} else {
 		n.Err = cmp.Or(n.Err, c.missingEndpointError(m.Data.Node))

@@ -41,7 +41,7 @@ func BindSettings(c *cobra.Command) {
 func explainContextCredentials(fs *pflag.FlagSet, contextName string, err error) error {
 	implicitContext := contextName != "" && !OnCommandLine(fs, ClusterFlag)
 	ownEndpoints := usesEndpoints(fs) && !isFromContext(fs, "endpoints")
-	if !implicitContext || !ownEndpoints {
+	if !implicitContext || !ownEndpoints || err.Error() == "" { // an error without text only sets the exit code
 		return err
 	}
 	if HasExitCode(err, ExitUnreachable) || errors.Is(err, adminapi.ErrDenied) {

@@ -49,7 +49,7 @@ func availabilityOf(cluster cli.Cluster) adminapi.Availability {
 		case listed && n.Err == nil:
 			reports = append(reports, adminapi.NodeReport{Node: id, Status: &n.Status})
 		case listed && !errors.Is(n.Err, adminapi.ErrDenied):
-			reports = append(reports, adminapi.NodeReport{Node: id})
+			reports = append(reports, adminapi.NodeReport{Node: id, Startup: n.Startup()})
 		}
 	}
 	return adminapi.AvailabilityOf(reports)

@@ -488,6 +488,11 @@ func (m *member) setStatus(cluster cli.Cluster, leader cli.Node) {
 			m.State = f.DisplayState()
 		}
 	}
+	if startup := n.Startup(); startup != nil {
+		m.Reachable = true
+		m.Role = adminapi.RoleStarting
+		m.State = startup.Activity()
+	}
 	if listed {
 		return
 	}

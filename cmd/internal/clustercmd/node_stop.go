@@ -21,6 +21,10 @@ no supervisor. The new process uses the program and the configuration that are
 on disk. That program first checks the configuration, its formats, and its access
 to the cluster in ZooKeeper and to a peer. The node keeps running if a check fails.`
 
+const startHelp = `A node needs minutes to open its store if it rebuilds a large index. The command
+waits while the node reports "starting", or accepts connections without responding,
+and prints a line each minute. Only --timeout limits that wait.`
+
 const discardHelp = `A leader discards the unconfirmed sends that wait for space in a full queue or
 store. The command reports their number.`
 
@@ -212,7 +216,7 @@ type returnTimeoutFlag struct{ limit time.Duration }
 // addFlag adds --node-timeout. Call it after c.RunE is set.
 func (f *returnTimeoutFlag) addFlag(c *cobra.Command) {
 	c.Flags().DurationVar(&f.limit, "node-timeout", adminapi.DefaultReturnTimeout,
-		"time in which a restarted node must start and catch up")
+		"time in which a restarted node must return, and again to catch up; opening the store does not count")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.limit <= 0 {
@@ -233,7 +237,7 @@ func RestartCommand() *cobra.Command {
 The command returns when the new process is in sync. To restart all nodes, use
 baton cluster restart.
 
-` + discardHelp + "\n\n" + restartHelp + "\n\n" + quorumHelp,
+` + startHelp + "\n\n" + discardHelp + "\n\n" + restartHelp + "\n\n" + quorumHelp,
 		Example: "  baton node restart n2\n  baton node restart n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := args[0]
@@ -266,7 +270,7 @@ sync again, and stops with an error if a node does not return or catch up. It
 changes nothing unless all members are in sync and would start again. Store and
 queue limits need no restart, because each node reloads them.
 
-` + discardHelp + "\n\n" + restartHelp,
+` + startHelp + "\n\n" + discardHelp + "\n\n" + restartHelp,
 		Example: "  baton cluster restart\n  baton cluster restart --dry-run",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cluster, err := operator.Discover(cmd.Context())

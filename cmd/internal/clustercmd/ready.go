@@ -59,6 +59,9 @@ func selectReadyTarget(ctx context.Context, operator *cli.OperatorFlags, args []
 	if err != nil {
 		return "", nil, err
 	}
+	if n, _ := cluster.Node(args[0]); n.Startup() != nil { // the node responds, and is not ready
+		return args[0], &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}, nil
+	}
 	target, err = operator.NodeOf(cluster, args[0])
 	return args[0], target, err
 }

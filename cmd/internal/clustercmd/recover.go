@@ -36,14 +36,15 @@ the chosen log are quarantined, not deleted.
 
 Check first that each node's data volume is mounted. If a node that is down may
 still have the data, start that node instead. Without --lost, a majority of the
-members must be running. Nodes with empty data directories count.
+members must be running. Nodes with empty data directories count. The command is
+refused while a member is starting.
 
 If most hosts are permanently lost, name their nodes with --lost. All other
 members must be running, and one is enough. The recovery removes the lost nodes
 from the cluster, and revokes their certificates. It is refused while a lost node
-responds or has a ZooKeeper session. Neither check detects a network partition, so
-make sure that the lost nodes never start again with their old disks. After an
-interruption, repeat the command.
+accepts connections or has a ZooKeeper session. Neither check detects a network
+partition, so make sure that the lost nodes never start again with their old disks.
+After an interruption, repeat the command.
 
 Any running node can perform the recovery, and records it in its audit log. The
 cluster needs no leader. The recovery needs the admin role, and --dry-run needs
@@ -172,6 +173,9 @@ func previewRecovery(ctx context.Context, target cli.Target, lost []string) (pre
 	if cluster.ZooKeeperErr != nil {
 		return preview, cluster.ZooKeeperErr
 	}
+	if err := checkStartingMembers(cluster, lost); err != nil {
+		return preview, err
+	}
 	preview.nodes = recoveryNodes(cluster)
 
 	addresses := cluster.RespondingAddresses()
@@ -257,7 +261,7 @@ func checkRecoveryReady(cluster cli.Cluster, lost []string, settled bool) (canWa
 		})
 		hasSession := n.Member.Eid != ""
 		switch {
-		case slices.Contains(lost, id):
+		case slices.Contains(lost, id), n.Startup() != nil: // see checkLostNodes and checkStartingMembers
 			continue
 		case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 			return false, n.Err

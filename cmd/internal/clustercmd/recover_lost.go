@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -25,19 +26,47 @@ func parseLostNodes(ids []string) ([]string, error) {
 	return slices.Compact(slices.Sorted(slices.Values(ids))), nil
 }
 
-// checkLostNodes returns an error if a lost node responds to this host, or replicates with a running node. The node
-// that plans the recovery checks the ZooKeeper sessions. unchecked lists the lost nodes whose addresses are unknown.
+// checkStartingMembers returns an error if a node is opening its store. Its log may be the newest, and a recovery would
+// discard it. The function ignores a node that is known not to be a member.
+func checkStartingMembers(cluster cli.Cluster, lost []string) error {
+	members := znode.ViewOf(cluster.Snapshot).Cluster.Membership().AllNodes()
+	for _, startup := range cluster.Startups() {
+		_, isMember := members[startup.Node]
+		switch {
+		case slices.Contains(lost, startup.Node):
+			return refuseStarting(startup)
+		case isMember || len(members) == 0:
+			return refuseRecovery("%s, and its log may have the newest messages; wait until it has started, and see baton status", startup)
+		}
+	}
+	return nil
+}
+
+func refuseStarting(startup *adminapi.Startup) error {
+	return refuseRecovery("%s is not lost: it is starting, and is %s; wait until it has started, and see baton status",
+		startup.Node, startup.Activity())
+}
+
+// refuseRecovery returns an error with the code [adminapi.CodeRefused]. The arguments are those of [fmt.Sprintf].
+func refuseRecovery(format string, args ...any) error {
+	return adminapi.WithCode(adminapi.CodeRefused, fmt.Errorf(format+"; nothing was changed", args...))
+}
+
+// checkLostNodes returns an error if a lost node accepts a connection from this host, or replicates with a running node.
+// The node that plans the recovery checks the ZooKeeper sessions. unchecked lists the lost nodes whose addresses are unknown.
 func checkLostNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, lost []string) (unchecked []string, err error) {
 	refuse := func(id, evidence string) error {
-		err := fmt.Errorf("%s is not lost: %s; remove it from --lost, or stop it permanently; nothing was changed", id, evidence)
-		return adminapi.WithCode(adminapi.CodeRefused, err)
+		return refuseRecovery("%s is not lost: %s; remove it from --lost, or stop it permanently", id, evidence)
 	}
 	unchecked = slices.Clone(lost)
-	for _, n := range cluster.QueryLastAddresses(ctx, target, lost) {
+	queried := cluster.QueryLastAddresses(ctx, target, lost)
+	for _, n := range queried {
 		m := n.Member.Data
 		switch {
 		case n.Err == nil:
 			return nil, refuse(m.Node, "it responds at "+m.Admin)
+		case n.Startup() != nil:
+			return nil, refuseStarting(n.Startup())
 		case adminapi.AbsenceOf(n.Err).IsRejection():
 			return nil, refuse(m.Node, fmt.Sprintf("it responds at %s (%v)", m.Admin, n.Err))
 		}
@@ -50,7 +79,31 @@ func checkLostNodes(ctx context.Context, target cli.Target, cluster cli.Cluster,
 			}
 		}
 	}
-	return unchecked, nil
+	if len(unchecked) > 0 { // an endpoint that has not responded may belong to such a node
+		queried = append(queried, cluster.UnidentifiedEndpoints()...)
+	}
+	return unchecked, checkSilentAddresses(ctx, queried)
+}
+
+// checkSilentAddresses returns an error if the request to a node has timed out, but its address accepts connections.
+func checkSilentAddresses(ctx context.Context, nodes []cli.Node) error {
+	accepts := make([]bool, len(nodes))
+	var dials sync.WaitGroup
+	for i, n := range nodes {
+		if n.Err != nil && adminapi.AbsenceOf(n.Err) == adminapi.NodeSlow {
+			dials.Go(func() { accepts[i] = adminapi.AcceptsConnections(ctx, nil, n.Member.Data.Admin) })
+		}
+	}
+	dials.Wait()
+	i := slices.Index(accepts, true)
+	if i < 0 {
+		return ctx.Err() // an interrupted attempt shows nothing
+	}
+	m := nodes[i].Member.Data
+	return refuseRecovery("%s may be running: %s accepts connections, but does not respond; the node may be opening its store, or be frozen; "+
+		"check its host, and wait for the node or stop it permanently; "+
+		"if a proxy or a port forward accepts the connections for a lost host, stop that proxy or remove the address from it, "+
+		"and repeat the command", m.Node, m.Admin)
 }
 
 // replicatesWith reports whether the given node is connected to the node of s, as its leader or as its follower.

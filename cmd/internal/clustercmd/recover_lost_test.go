@@ -14,7 +14,7 @@ import (
 // None of the nodes has a ZooKeeper session.
 func TestRunningNodeIsNotLost(t *testing.T) {
 	n2 := func(err error) cli.Node {
-		return cli.Node{Member: group.Member{Data: group.MemberData{Node: "n2", Admin: "n2:1"}}, Err: err}
+		return cli.Node{Member: group.Member{Data: group.MemberData{Node: "n2", Admin: "127.0.0.1:1"}}, Err: err}
 	}
 	silent := n2(context.DeadlineExceeded)
 	followers := []adminapi.Follower{{Node: "n2", Connected: true}}
@@ -25,8 +25,8 @@ func TestRunningNodeIsNotLost(t *testing.T) {
 	}{
 		"it is silent":                 {lost: silent},
 		"another node has its address": {lost: n2(cli.ErrWrongNode)},
-		"it responds":                  {lost: n2(nil), refusal: "it responds at n2:1"},
-		"it rejects the credentials":   {lost: n2(adminapi.ErrDenied), refusal: "it responds at n2:1"},
+		"it responds":                  {lost: n2(nil), refusal: "it responds at 127.0.0.1:1"},
+		"it rejects the credentials":   {lost: n2(adminapi.ErrDenied), refusal: "it responds at 127.0.0.1:1"},
 		"it leads the survivor":        {adminapi.Status{Link: &adminapi.Link{Leader: "n2", Connected: true}}, silent, "replication"},
 		"it follows the survivor":      {adminapi.Status{Followers: followers}, silent, "replication"},
 	} {

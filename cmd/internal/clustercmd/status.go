@@ -61,6 +61,8 @@ type nodeStatus struct {
 	Status *adminapi.Status `json:"status,omitempty"`
 	// Unreachable is the reason why Status is nil.
 	Unreachable adminapi.Absence `json:"unreachable,omitempty"`
+	// Startup is set while the node opens its store. Unreachable is then "starting".
+	Startup *adminapi.Startup `json:"startup,omitempty"`
 }
 
 // StatusCommand returns the command "status".
@@ -369,6 +371,10 @@ func summarizeNode(n cli.Node) (nodeStatus, adminapi.NodeReport) {
 		ClockOffset:     n.ClockOffset,
 		Latency:         n.Latency,
 	}
+	if startup := n.Startup(); startup != nil { // a member znode is that of an earlier process
+		report = adminapi.NodeReport{Node: m.Node, Startup: startup}
+		row.Startup = startup
+	}
 	if n.Err != nil {
 		report.Unreachable = adminapi.AbsenceOf(n.Err)
 		report.Error = n.Err.Error()
@@ -453,6 +459,10 @@ func printParagraph(w io.Writer, width int, text string) error {
 
 // printNodeRow writes the table row of a node. For an unreachable node, it writes only the first three columns.
 func (s clusterStatus) printNodeRow(w io.Writer, n nodeStatus) {
+	if n.Startup != nil {
+		fmt.Fprintf(w, "%s\t%s\t%s\n", n.Node, adminapi.RoleStarting, n.Startup.Activity())
+		return
+	}
 	if n.Status == nil {
 		role := "?"
 		if n.Node == s.Leader {
