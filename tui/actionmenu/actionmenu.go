@@ -41,8 +41,9 @@ const (
 // actionTimeout is the timeout for one action. A failing node may never respond.
 const actionTimeout = 20 * time.Second
 
-// restartTimeout is the timeout per node for a restart on an attached cluster, which waits for the node.
-const restartTimeout = actionTimeout + adminapi.DefaultReturnTimeout
+// restartTimeout is the timeout for a restart on an attached cluster. The restart has its own limits, except while a node
+// opens its store.
+const restartTimeout = 24 * time.Hour
 
 // Menu is the action menu, a [dialog.Dialog]. It always uses the live snapshot.
 type Menu struct {
@@ -274,7 +275,7 @@ func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
 	if isRestart && !m.ctx.Launched {
 		m.restarting = r
 		m.progressAt = m.ctx.Live.At
-		timeout = restartTimeout * time.Duration(len(m.ctx.Live.Nodes))
+		timeout = restartTimeout
 	}
 
 	m.ctx.Dialogs.Clear()

@@ -157,6 +157,8 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 	switch {
 	case v.Scope == ScopeCluster:
 		return availability.CheckRollingRestart()
+	case n != nil && n.Startup != nil:
+		return errors.New(target + " " + adminapi.ReasonStarting)
 	case n == nil || n.Fresh != Fresh:
 		return errors.New(target + " does not respond")
 	case n.Status.Stopping:
@@ -172,7 +174,7 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 func (s *Snapshot) nodeReports() []adminapi.NodeReport {
 	var reports []adminapi.NodeReport
 	for i := range s.Nodes {
-		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
+		r := adminapi.NodeReport{Node: s.Nodes[i].ID, Startup: s.Nodes[i].Startup}
 		if s.Nodes[i].Fresh == Fresh {
 			r.Status = &s.Nodes[i].Status
 		}

@@ -279,6 +279,8 @@ func (s *Snapshot) stateFromProcess(n *Node) (state State, ok bool) {
 func (s *Snapshot) stateWithoutStatus(n *Node) State {
 	launched := n.Process != nil
 	switch {
+	case n.Startup != nil:
+		return StateStarting
 	case n.Failure == adminapi.NodeIncompatible:
 		return StateUnknown // the problem list has the cause
 	case launched && (n.Process.State == ProcessStarting || n.Fresh == Never):

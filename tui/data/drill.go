@@ -20,7 +20,7 @@ type Drill struct {
 // drillOf returns the drill that keeps a node down, or nil if there is none. A node announces a drill with its
 // last event.
 func (s *Snapshot) drillOf(n *Node) *Drill {
-	if n.Fresh == Fresh || n.SeenAt.IsZero() {
+	if n.Fresh == Fresh || n.SeenAt.IsZero() || n.Startup != nil {
 		return nil
 	}
 	for _, e := range slices.Backward(s.Events) {

@@ -496,6 +496,8 @@ func (s *Snapshot) verbsToRevive(n *Node, action, target string) (verbs []string
 		return append(verbs, undo)
 	case n.State == StatePaused:
 		return append(verbs, ActionResume)
+	case n.State == StateStarting:
+		return append(verbs, "wait for")
 	case n.State == StateUnknown:
 		return append(verbs, "reconnect")
 	case n.State.isRunning() && len(verbs) > 0:

@@ -36,6 +36,7 @@ type poller struct {
 	err     string
 	failure adminapi.Absence   // class of err
 	expired *adminapi.Security // certificate whose expiry caused err, or nil
+	startup *adminapi.Startup  // state of the starting node that caused err, or nil
 	latency time.Duration      // duration of the last successful status request
 	samples []sample           // recent samples for computing rates
 	rates   nodeRates
@@ -147,6 +148,15 @@ func (p *poller) recordError(err error) {
 	p.err = component.Clean(textfmt.PlainError(err).Error())
 	p.failure = adminapi.AbsenceOf(err)
 	p.expired = adminapi.ExpiredCertificateOf(err)
+	p.startup = Sanitized(adminapi.StartupOf(err))
+	switch {
+	case p.startup == nil:
+	case !p.hasNodeID():
+		p.id = p.startup.Node
+	case p.id != p.startup.Node: // another node has taken over the address
+		p.startup = nil
+		p.failure = adminapi.NodeUnreachable
+	}
 }
 
 func (p *poller) recordLatency(d time.Duration) {
@@ -232,6 +242,7 @@ func (p *poller) storeStatus(st *adminapi.Status, now time.Time) {
 	p.err = ""
 	p.failure = ""
 	p.expired = nil
+	p.startup = nil
 	if st.Node != "" {
 		p.id = st.Node
 	}

@@ -197,7 +197,10 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 	if n.Process != nil && n.State == StateDown {
 		report.Error = n.Process.Error
 	}
-	if n.Member != nil {
+	if n.State == StateStarting {
+		report.Startup = n.Startup
+	}
+	if n.Member != nil && report.Startup == nil { // the znode of a starting node is that of an earlier process
 		report.UnhealthyReason = n.Member.UnhealthyReason
 		report.DiskFault = n.Member.DiskFault
 	}

@@ -138,6 +138,7 @@ type Node struct {
 	// Failure classifies Error. It is empty if the last request succeeded.
 	Failure  adminapi.Absence   `json:",omitempty"`
 	Expired  *adminapi.Security `json:",omitempty"` // certificate whose expiry caused Error, or nil
+	Startup  *adminapi.Startup  `json:",omitempty"` // nil unless the node has answered that it is opening its store
 	Latency  time.Duration      `json:",omitempty"` // duration of the last successful request
 	Status   adminapi.Status
 	CPU      float64 // CPU usage in percent of one core; -1 if unknown

@@ -91,7 +91,7 @@ func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
 		if p.pinned && s.isUnused(p, now) {
 			continue
 		}
-		if old := newest[p.id]; old == nil || p.seenAt.After(old.seenAt) {
+		if old := newest[p.id]; old == nil || p.lastResponse(now).After(old.lastResponse(now)) {
 			newest[p.id] = p // if a node changed address, use the latest response
 		}
 	}
@@ -102,6 +102,14 @@ func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
 	}
 	snap.addUnseenNodes(members)
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// lastResponse returns the time of the node's last status, or now while the node is starting. The caller must hold Source.mu.
+func (p *poller) lastResponse(now time.Time) time.Time {
+	if p.startup != nil {
+		return now
+	}
+	return p.seenAt
 }
 
 // nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
@@ -115,6 +123,7 @@ func (p *poller) nodeState(now time.Time) Node {
 		Failure:      p.failure,
 		Latency:      p.latency,
 		Expired:      p.expired,
+		Startup:      p.startup,
 		Status:       p.status,
 		CPU:          -1,
 		InRate:       -1,
@@ -138,7 +147,7 @@ func (p *poller) nodeState(now time.Time) Node {
 }
 
 // freshness classifies the age of the node's status. A closed port makes the status expire sooner, and a rejected
-// request makes it expire at once. The caller must hold Source.mu.
+// request or a new start makes it expire at once. The caller must hold Source.mu.
 func (p *poller) freshness(now time.Time) Freshness {
 	cfg := p.source.cfg
 	portClosed := p.failure == adminapi.NodePortClosed
@@ -148,7 +157,7 @@ func (p *poller) freshness(now time.Time) Freshness {
 	switch {
 	case p.seenAt.IsZero():
 		return Never
-	case expired || p.failure.IsRejection():
+	case expired || p.failure.IsRejection() || p.startup != nil:
 		return Unknown
 	case stale || portClosed:
 		return Stale

@@ -83,11 +83,14 @@ func (s State) Label() string { return stateLabels[s] }
 // Detail returns the qualifier of the label, such as "in sync", or "" if there is none.
 func (s State) Detail() string { return stateDetails[s] }
 
-// Detail is like [State.Detail], but also reports a drill, an outdated epoch, a lost ZooKeeper session, or why
-// the console knows the state only from other nodes.
+// Detail is like [State.Detail], but also reports a drill, an index rebuild, an outdated epoch, a lost ZooKeeper
+// session, or why the console knows the state only from other nodes.
 func (n *Node) Detail() string {
 	if n.Drill != nil && n.State == StateDown {
 		return "drill"
+	}
+	if n.State == StateStarting && n.Startup != nil && n.Startup.RebuildPercent != nil {
+		return fmt.Sprintf("rebuild %d%%", *n.Startup.RebuildPercent)
 	}
 	knownOnlyFromPeers := n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown)
 	if knownOnlyFromPeers && n.Admin == "" {

@@ -182,7 +182,7 @@ func (c *caption) noteOf(n *data.Node) string {
 		return n.Process.Error
 	case n.Drill != nil:
 		return "killed on request; starts again by itself"
-	case n.State == data.StateStarting && n.Failure == adminapi.NodePortClosed:
+	case n.State == data.StateStarting && (n.Failure == adminapi.NodePortClosed || n.Startup != nil):
 		return ""
 	case n.Fresh != data.Fresh && n.State.Follows(): // its problem has the error
 		return ""

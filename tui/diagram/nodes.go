@@ -126,6 +126,8 @@ func (d *drawing) figure(n *data.Node) string {
 	switch {
 	case n.Drill != nil:
 		return n.Drill.Return()
+	case n.Startup != nil: // the node does not know its log yet
+		return ""
 	case n.Fresh == data.Unknown && n.Follower == nil && n.Process == nil:
 		return page.StatusAgeNote(d.Frame, n)
 	case n.State.Leads():

@@ -231,6 +231,8 @@ func (d *drawing) describeState(n *data.Node) string {
 		return detail + " " + describeProgress(n)
 	case n.State.Follows() && n.State != data.StateLearner:
 		return detail
+	case n.State == data.StateStarting && n.Detail() != "":
+		return t.Paint(role, strings.ToLower(label)) + " " + detail
 	case n.Fresh == data.Unknown && n.State != data.StateStarting:
 		return t.Paint(role, strings.ToLower(label)) + " " + age(n.SeenAt)
 	}

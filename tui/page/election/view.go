@@ -299,8 +299,9 @@ func (v view) memberState(r row) string {
 	n := v.snap.NodeByID(r.node)
 	hasSession := r.member != nil
 	hasRole := n != nil && (n.State.Leads() || n.State.Follows())
+	isStarting := n != nil && n.Startup != nil
 	switch {
-	case !hasSession && !hasRole:
+	case !hasSession && !hasRole && !isStarting:
 		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" no session")
 	case n == nil && v.snap.Tree.Foreign:
 		return v.activeMQRole(r.member)
@@ -314,6 +315,7 @@ func (v view) memberState(r row) string {
 	switch {
 	case n.State == data.StateStaleLeader: // its epoch would not fit into 80 columns
 		text = n.State.Label() + " stale"
+	case isStarting: // it joins the election later
 	case !hasSession:
 		text = n.State.Label() + " no session"
 		role = style.Warn

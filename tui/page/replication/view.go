@@ -132,6 +132,9 @@ func (v view) stateCell(n *data.Node) string {
 // positionCells returns the received, flushed, commit and applied positions of a node.
 // If its status is not current, each is followed by a question mark.
 func (v view) positionCells(n *data.Node) []string {
+	if n.Startup != nil && !n.Log.Known {
+		return slices.Repeat([]string{v.t.Glyphs.Missing}, 4)
+	}
 	staleMark := ""
 	if n.Fresh != data.Fresh {
 		staleMark = "?"
@@ -255,6 +258,9 @@ func (v view) linkText(n *data.Node) string {
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
 		return "link to " + l.Leader + ": " + l.Error
+	}
+	if n.Startup != nil {
+		return "is " + n.Startup.Activity() + "; it joins the cluster afterwards"
 	}
 	switch n.State {
 	case data.StateProbing, data.StateLearner:
