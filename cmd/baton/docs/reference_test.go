@@ -333,8 +333,13 @@ func describeMetrics(t *testing.T) (list []metric) {
 	require.NoError(t, err)
 	require.Empty(t, problems, "promtool check metrics must pass")
 	family := regexp.MustCompile(`# HELP (baton_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)
+	rebuilding := func() adminapi.Startup { return adminapi.Startup{RebuildPercent: new(50)} }
+	metrics.StartingHandler("", rebuilding).ServeHTTP(scrape, httptest.NewRequest("GET", "/metrics", nil)) // appends to the body
 	var names, declared []string
 	for _, m := range family.FindAllStringSubmatch(scrape.Body.String(), -1) {
+		if slices.Contains(names, m[1]) {
+			continue
+		}
 		d := metric{Name: m[1], Help: m[2], Type: m[3]}
 		for _, label := range regexp.MustCompile(`(\w+)="`).FindAllStringSubmatch(m[4], -1) {
 			d.Labels = append(d.Labels, label[1])
@@ -346,6 +351,7 @@ func describeMetrics(t *testing.T) (list []metric) {
 		declared = append(declared, "baton_"+m[1])
 	}
 	require.ElementsMatch(t, declared, names, "sampleNode must export every metric")
+	slices.SortFunc(list, func(a, b metric) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }
 
