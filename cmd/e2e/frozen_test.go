@@ -59,7 +59,7 @@ func (s *frozenSet) checkAll(t *testing.T) {
 	s.replaceCertificates(t)
 	t.Run("cluster", func(t *testing.T) {
 		c := s.startCluster(t, batontest.ReserveAddress(t), "data", frozenNodes...)
-		c.await(t, "/healthz")
+		c.await(t, "/v1/revocations")
 		for i, id := range frozenNodes { // without ZooKeeper, a node has only its own copy
 			c.check(t, "revocations of "+id, permanentRevocations(c.get(t, i, "/v1/revocations")))
 		}
