@@ -151,7 +151,7 @@ func (f *finder) countWitnessedMembers() int {
 // They need no ZooKeeper session for that. A failed request counts as evidence against them if a responding
 // member is connected to ZooKeeper and has no leader either.
 func (f *finder) mayHaveUnobservedQuorum() bool {
-	anyResponds := false
+	anyResponds := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Startup != nil })
 	anyHasSession := false
 	for s := range f.members {
 		anyResponds = true

@@ -79,3 +79,15 @@ func TestOneStartingNodeShowsNoOutage(t *testing.T) {
 	require.Equal(t, health.Undetermined, h.Condition)
 	require.Contains(t, h.Reason, "the status of 2 of 3 members is missing")
 }
+
+// The answer of the starting node shows that the caller's network works.
+func TestClosedPortsBesideAStartingNodeShowAnOutage(t *testing.T) {
+	nodes := []adminapi.NodeReport{
+		startingNode("n1"),
+		{Node: "n2", Unreachable: adminapi.NodePortClosed},
+		{Node: "n3", Unreachable: adminapi.NodePortClosed},
+	}
+	h := health.Find(health.Cluster{Nodes: nodes})
+	require.Equal(t, health.Inquorate, h.Condition)
+	require.Contains(t, h.Problems[0].Remedy, "Start or reconnect n2 or n3.")
+}

@@ -26,6 +26,9 @@ func Caption(f page.Frame, h int) []string {
 	switch {
 	case s.Tree.Foreign:
 		c.add(style.Dim, "ActiveMQ cluster: only the election state is available; press 2.")
+	case !anyResponded && slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return n.Startup != nil }):
+		c.add(style.Dim, "No node has reported an open store yet.")
+		c.addNotes()
 	case !anyResponded:
 		c.add(style.Dim, "No node has responded yet.")
 		c.addNotes()
