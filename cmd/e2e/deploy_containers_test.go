@@ -181,7 +181,10 @@ func TestComposeHealthCheck(t *testing.T) {
 	run := []string{"node", "run", "--config", filepath.Join(config, "baton.yaml")}
 	t.Run("without ZooKeeper", func(t *testing.T) {
 		start(t, append(run, "--zk", host+":1")...)
-		await(t, "the node is not ready", func() bool { return baton(t, "", args...).code == 1 })
+		await(t, "the node has opened its store", func() bool {
+			o := baton(t, "", args...)
+			return o.code == 1 && !strings.Contains(o.stderr, "opening its store")
+		})
 		baton(t, "", args...).refused(t, 1, "not ready: the node has no leader")
 	})
 	start(t, run...)
