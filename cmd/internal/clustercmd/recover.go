@@ -163,7 +163,7 @@ type recoveryPreview struct {
 
 // previewRecovery collects the status of every running node, and asks the first node that is able
 // to plan the recovery.
-// It skips a node that has to be retried later, that is too old for --lost, or from which the credentials are withheld.
+// It skips a node that has to be retried later, or from which the credentials are withheld.
 func previewRecovery(ctx context.Context, target cli.Target, lost []string) (preview recoveryPreview, err error) {
 	cluster, err := discoverUntilReady(ctx, target, lost)
 	if err != nil {
@@ -197,8 +197,6 @@ func previewRecovery(ctx context.Context, target cli.Target, lost []string) (pre
 			lastErr = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
 		case errors.Is(err, adminapi.ErrCredentialsWithheld):
 			lastErr = err
-		case len(lost) > 0 && adminapi.CodeOf(err) == adminapi.CodeBadRequest:
-			lastErr = fmt.Errorf("%w: --lost needs a newer version of Baton on that node; upgrade it, and repeat the command", err)
 		default:
 			return preview, err
 		}
