@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 			return adminapi.ElectionState{}, errors.New("the node addresses belong to different clusters")
 		}
 		isFirstUsable := !newest.Connected
-		if isFirstUsable || state.Version > newest.Version {
+		if isFirstUsable || supersedes(state, newest) {
 			newest = state
 		}
 	}
@@ -53,6 +54,17 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 		return newest, nil
 	}
 	return newest, err
+}
+
+// supersedes reports whether state is newer than other. After a forced recovery, the removed nodes can use another
+// ZooKeeper, whose versions say nothing about those of the recovered cluster.
+func supersedes(state, other adminapi.ElectionState) bool {
+	order := cmp.Compare(state.Version, other.Version)
+	a, b := state.Cluster, other.Cluster
+	if a != nil && b != nil {
+		order = cmp.Or(cmp.Compare(a.Forced.Epoch, b.Forced.Epoch), cmp.Compare(a.Epoch, b.Epoch), order)
+	}
+	return order > 0
 }
 
 // An electionResponse is the result of requesting the election state from one node.
