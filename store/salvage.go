@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"baton/store/index"
 	"baton/store/record"
@@ -22,6 +23,8 @@ type LogCopy struct {
 	Usable record.LogEnd
 	// End is the last known end of the log before it was corrupted.
 	End record.LogEnd
+	// CommitTime is the time of the last batch in the usable prefix that is known to be committed, or zero.
+	CommitTime time.Time
 }
 
 // QuarantinedLogs lists the names of the quarantined logs in cfg.Dir, oldest first.
@@ -50,11 +53,18 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 	if err != nil || !src.hasStart {
 		return c, err
 	}
-	end, err := src.log.ReadIntact(func([]byte) error { return ctx.Err() })
+	var clock commitClock
+	end, err := src.log.ReadIntact(func(batch []byte) error {
+		for h := range record.Batches(batch) {
+			clock.add(h)
+		}
+		return ctx.Err()
+	})
 	hasBatches := end.Epoch != 0
 	canRebuildIndex := end.Position >= src.start.Trim.Applied
 	if hasBatches && canRebuildIndex {
 		c.Usable = end
+		c.CommitTime = clock.committed
 	}
 	return c, err
 }
