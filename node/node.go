@@ -94,6 +94,8 @@ type Node struct {
 
 	zkServers *zkmonitor.Monitor
 
+	recovery recoveryComponents
+
 	bound     listener.Addresses // listen addresses, with the actual replication and admin ports
 	published listener.Addresses // addresses at which others reach this node
 
@@ -243,6 +245,7 @@ func (n *Node) newReplServer(ln net.Listener) (*repl.Server, error) {
 // the election group.
 func (n *Node) createMonitors() {
 	n.revocations = n.newRevoker()
+	n.recovery = n.newRecoveryComponents()
 	n.zkAuth = n.newZKPassword()
 	n.watchdog = n.newWatchdog()
 	n.prober = n.newProber()
@@ -374,7 +377,9 @@ func (n *Node) startLoops(ctx context.Context) *sync.WaitGroup {
 	loops.Go(func() { n.trimmer.Run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
 	loops.Go(func() { n.runPresenceCheck(ctx) })
-	loops.Go(func() { n.logs.Run(ctx) })
+	loops.Go(func() { n.logs.Run(ctx, n.recovery.log.RecoveryAfter) })
+	loops.Go(func() { n.recovery.log.Run(ctx) })
+	loops.Go(func() { n.recovery.secondCluster.Run(ctx) })
 	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.watchdog.Run(ctx) })

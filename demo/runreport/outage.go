@@ -20,7 +20,8 @@ type Outage struct {
 	LeaderAfter  string            `json:"leader_after,omitempty"`
 	EpochBefore  uint64            `json:"epoch_before,omitempty"`
 	Epoch        uint64            `json:"epoch,omitempty"`
-	Summary      string            `json:"summary"` // human-readable cause, duration and change of leader
+	Recovery     string            `json:"forced_recovery,omitempty"` // see [failover.Outage]
+	Summary      string            `json:"summary"`                   // human-readable cause, duration and change of leader
 }
 
 // NewOutages converts the outages of a report that ends at the given time. The result is never nil.
@@ -36,6 +37,7 @@ func NewOutages(outages []failover.Outage, end time.Time) []Outage {
 			LeaderAfter:  o.LeaderAfter,
 			EpochBefore:  o.EpochBefore,
 			Epoch:        o.Epoch,
+			Recovery:     o.Recovery,
 			Summary:      o.Cause + ": " + o.Label(end),
 		}
 		if !o.DurationUnknown() {
@@ -46,6 +48,9 @@ func NewOutages(outages []failover.Outage, end time.Time) []Outage {
 		}
 		if o.Details != "" {
 			converted.Summary += " (" + o.Details + ")"
+		}
+		if o.Recovery != "" {
+			converted.Summary += ", ended by a " + o.Recovery
 		}
 		list = append(list, converted)
 	}

@@ -15,6 +15,7 @@ const (
 	EntryProblem  EntryKind = "problem"  // a problem began
 	EntryEnded    EntryKind = "ended"    // a problem left the problem list
 	EntryFailover EntryKind = "failover" // an outage began that an election ended
+	EntryRecovery EntryKind = "recovery" // an outage began that a forced recovery ended
 	EntryOutage   EntryKind = "outage"   // any other outage began
 	EntryAction   EntryKind = "action"
 	EntryNote     EntryKind = "note" // a limit of the timeline, such as the start of the observation

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"baton/zkclient/group"
 )
@@ -71,6 +72,8 @@ type RecoveryNode struct {
 	Role        string   `json:"role"`
 	Epoch       uint64   `json:"epoch"`
 	Storage     *Storage `json:"storage"`
+	// AbsentPeers can add to the addresses at which the recovered cluster checks for the lost nodes.
+	AbsentPeers []Peer `json:"absent_peers,omitempty"`
 }
 
 // Recovery describes a forced recovery and its data loss.
@@ -82,6 +85,8 @@ type Recovery struct {
 	Version int32         `json:"version"`          // version of the cluster znode that the recovery replaces
 	Leader  string        `json:"leader,omitempty"` // leader after the recovery; set only by the command
 	Epoch   uint64        `json:"epoch,omitempty"`  // epoch after the recovery; 0 in a preview
+	// LossSince is as in [ForcedRecovery]. For a current log, only the source node knows it.
+	LossSince time.Time `json:"loss_since,omitzero"`
 	// Lost and Members are the sorted IDs of the removed and the remaining members. They are set only if the
 	// request names lost nodes.
 	Lost    []string `json:"lost,omitempty"`

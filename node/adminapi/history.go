@@ -16,6 +16,8 @@ type History struct {
 	// reconnections to the same leader. Both are oldest first, and omit requested faults.
 	Crashes    []Fault `json:"crashes,omitempty"`
 	LinkBreaks []Fault `json:"link_breaks,omitempty"`
+	// Recoveries lists the cluster's last 16 forced recoveries, oldest first.
+	Recoveries []ForcedRecovery `json:"recoveries,omitempty"`
 	// Service is the newest period that [Client.ServicePeriods] returns, and ServicePeriods is their number.
 	Service        ServicePeriod `json:"service,omitzero"`
 	ServicePeriods int           `json:"service_periods,omitempty"`

@@ -99,6 +99,8 @@ type Status struct {
 	Security  Security   `json:"security"`
 	// AbsentPeers lists the members without a ZooKeeper session, with the address at which this node last saw them.
 	AbsentPeers []Peer `json:"absent_peers,omitempty"`
+	// SecondCluster is nil unless nodes that a forced recovery has removed serve clients.
+	SecondCluster *SecondCluster `json:"second_cluster,omitempty"`
 	// ClosedPort explains why the leader does not serve a protocol at its default port, which it keeps retrying.
 	// On any other node, it describes the client ports that another process uses. It is normally empty.
 	ClosedPort string `json:"closed_port,omitempty"`

@@ -1,10 +1,17 @@
 package adminapi
 
+import "time"
+
 // LogEnd is the epoch of a log's last batch and the position after that batch.
 // A field that cannot be determined is math.MaxInt64.
 type LogEnd struct {
 	Epoch    uint64 `json:"epoch"`
 	Position uint64 `json:"position"`
+}
+
+// before reports whether e has an earlier epoch than other, or an earlier position in the same epoch.
+func (e LogEnd) before(other LogEnd) bool {
+	return e.Epoch < other.Epoch || (e.Epoch == other.Epoch && e.Position < other.Position)
 }
 
 // Storage describes the logs in a node's data directory.
@@ -33,6 +40,10 @@ type LogCopy struct {
 	IntactUpTo LogEnd `json:"intact_up_to"`
 	// LastKnownEnd is the last known end of the log, including its corrupt part.
 	LastKnownEnd LogEnd `json:"last_known_end"`
+	// CommitTime is the time of the last batch in the intact prefix that is known to be committed, or zero.
+	CommitTime time.Time `json:"commit_time,omitzero"`
+	// Discarded is nil unless the intact prefix has records that a forced recovery has discarded.
+	Discarded *DiscardedRecords `json:"discarded,omitempty"`
 	// Error is the I/O error that stopped the reading, if any.
 	Error string `json:"error,omitempty"`
 }

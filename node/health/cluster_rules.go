@@ -31,6 +31,7 @@ func (f *finder) checkCluster() {
 		f.addUnknownNodes()
 		return
 	}
+	f.checkSecondCluster()
 	f.checkVersions()
 	if f.mayHaveIncompatibleQuorum() {
 		return

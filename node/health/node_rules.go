@@ -540,25 +540,6 @@ func (f *finder) addCorruptIndex(s *adminapi.Status, why string) {
 	f.addNode(p, s.Node, "rebuilding the index", ": "+why)
 }
 
-// checkQuarantine reports the logs that a node keeps besides its current log.
-func (f *finder) checkQuarantine(s *adminapi.Status) {
-	var names []string
-	for _, stored := range s.Storage.Logs {
-		if stored.Name != "log" {
-			names = append(names, stored.Name)
-		}
-	}
-	if len(names) == 0 {
-		return
-	}
-	remedy := "Keep the quarantined log until the cluster is healthy."
-	if f.condition() == Healthy {
-		remedy = "Delete the quarantined log when you no longer need its messages."
-	}
-	f.addNode(Problem{Kind: QuarantinedLog, Remedy: remedy + " Check the disk for errors."}, s.Node,
-		"", "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
-}
-
 // checkZooKeeperPassword reports a node whose password ZooKeeper rejects, or that has another problem with it.
 func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	auth := s.ZooKeeper.Auth

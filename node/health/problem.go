@@ -20,6 +20,7 @@ type Kind string
 const (
 	NoLeader           Kind = "no-leader"
 	QuorumLost         Kind = "quorum-lost"
+	SecondCluster      Kind = "second-cluster"
 	SendsStalled       Kind = "sends-stalled"
 	StatusUnavailable  Kind = "status-unavailable"
 	Halted             Kind = "halted"
@@ -66,6 +67,7 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{
+	SecondCluster,
 	NoLeader,
 	QuorumLost,
 	Halted,
@@ -116,7 +118,7 @@ type Severity string
 
 // Severities.
 const (
-	Critical Severity = "critical" // clients are not served, or the cluster cannot fail over
+	Critical Severity = "critical" // clients are not served, the cluster cannot fail over, or a second one serves
 	Warning  Severity = "warning"
 )
 
@@ -300,18 +302,20 @@ type finder struct {
 	// witness is a follower that is connected to a leader whose status the input lacks, or nil.
 	witness    *adminapi.Status
 	unobserved []adminapi.NodeReport // nodes whose only known problem is the caller's failed request
+	second     secondCluster
 
 	unavailable Condition // result of findAvailability; empty if the leader serves
 	reasons     []string  // clauses of Health.Reason
 	list        []Problem
 }
 
-// newFinder drops the non-members that have not responded, and determines the newest epoch and its leader.
+// newFinder drops the silent non-members and a second cluster, and determines the newest epoch and its leader.
 func newFinder(c Cluster) *finder {
 	f := &finder{Cluster: c}
 	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool {
 		return n.Status == nil && f.isNonMember(n)
 	})
+	f.separateSecondCluster()
 	for s := range f.members {
 		f.Epoch = max(f.Epoch, s.Epoch)
 	}

@@ -101,6 +101,7 @@ var fileKinds = []fileKind{
 	{name: "index CURRENT", pattern: "index/CURRENT", verified: true},
 	{name: "PROGRESS", pattern: "PROGRESS"},
 	{name: "REVOCATIONS", pattern: "REVOCATIONS"},
+	{name: "RECOVERIES", pattern: "RECOVERIES"},
 	{name: "audit log", pattern: "audit*.jsonl*"},
 	{name: "service periods", pattern: "service.json.gz"},
 	{name: "lock", pattern: "lock"},

@@ -165,7 +165,7 @@ func (r restriction) restrictChildren(root string, evict bool) error {
 func (r restriction) restrictChild(child string, evict bool) error {
 	name := path.Base(child)
 	_, _, isMember := ParseName(name)
-	known := isMember || name == progressName || name == revocationsName
+	known := isMember || name == progressName || name == revocationsName || name == recoveriesName
 	if name == endpointsName {
 		r.acl = zkclient.WithWorldRead(r.acl) // r is a copy, so other children are not affected
 	} else if !known {

@@ -187,6 +187,15 @@ type Configuration struct {
 	Members  map[string]Registration `json:"members"`
 }
 
+// HasMember reports whether a node is a current or an outgoing member.
+func (c ClusterData) HasMember(node string) bool {
+	_, isMember := c.Members[node]
+	if !isMember && c.Outgoing != nil {
+		_, isMember = c.Outgoing.Members[node]
+	}
+	return isMember
+}
+
 // Clone returns a deep copy of c.
 func (c ClusterData) Clone() ClusterData {
 	c.Members = maps.Clone(c.Members)

@@ -186,6 +186,7 @@ func previewRecovery(ctx context.Context, target cli.Target, lost []string) (pre
 		if preview.unchecked, err = checkLostNodes(ctx, target, cluster, lost); err != nil {
 			return preview, err
 		}
+		preview.nodes[0].AbsentPeers = cluster.LastAddresses(target, lost) // this host can know more than the nodes
 	}
 
 	var lastErr error
@@ -197,11 +198,28 @@ func previewRecovery(ctx context.Context, target cli.Target, lost []string) (pre
 			lastErr = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
 		case errors.Is(err, adminapi.ErrCredentialsWithheld):
 			lastErr = err
-		default:
+		case err != nil:
 			return preview, err
+		default:
+			return preview.fromSource(ctx, target, cluster), nil
 		}
 	}
 	return preview, lastErr
+}
+
+// fromSource returns the preview of the source node, which can date the loss. It returns p if that node gives none.
+func (p recoveryPreview) fromSource(ctx context.Context, target cli.Target, cluster cli.Cluster) recoveryPreview {
+	source, found := cluster.Node(p.report.Source)
+	if !found || source.Err != nil || source.Member.Data.Admin == p.node.Address {
+		return p
+	}
+	node := &adminapi.Client{Address: source.Member.Data.Admin, HTTP: target.Nodes}
+	report, err := node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: p.nodes, Lost: p.report.Lost})
+	if err == nil && !report.LossSince.IsZero() {
+		p.node = node
+		p.report = report
+	}
+	return p
 }
 
 // recoveryNodes returns the state of each responding node, in the form that a recovery request needs.

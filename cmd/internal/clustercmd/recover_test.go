@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -142,4 +143,16 @@ func TestOnlyALiveConnectionShowsThatANodeIsNotLost(t *testing.T) {
 	} {
 		require.False(t, replicatesWith(s, "n2"))
 	}
+}
+
+func TestPreviewComesFromTheSourceIfThatDatesTheLoss(t *testing.T) {
+	n := startNode(t)
+	dated := adminapi.Recovery{Source: "n1", LossSince: time.Unix(1e9, 0).UTC()}
+	n.proxy.HandleFunc("/v1/recovery/preview", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(dated) })
+	address := strings.Fields(n.endpoint)[1]
+	cluster := cli.Cluster{Nodes: []cli.Node{{Member: group.Member{Data: group.MemberData{Node: "n1", Admin: address}}}}}
+	preview := recoveryPreview{node: &adminapi.Client{}, report: adminapi.Recovery{Source: "n1"}}
+	preview = preview.fromSource(t.Context(), cli.Target{Nodes: http.DefaultClient}, cluster)
+	require.Equal(t, dated, preview.report)
+	require.Equal(t, address, preview.node.Address, "that node must also record the recovery")
 }

@@ -21,6 +21,7 @@ import (
 var alertOf = map[health.Kind]string{
 	health.NoLeader:           "BatonNoQuorum",
 	health.QuorumLost:         "BatonNoQuorum",
+	health.SecondCluster:      "BatonProblem",
 	health.Halted:             "BatonProblem",
 	health.ZooKeeperLost:      "BatonZooKeeperLost",
 	health.ZooKeeperServer:    "BatonProblem",

@@ -36,6 +36,12 @@ type Elections struct {
 	Announce func(epoch uint64)
 	// Logged returns the membership in the node's log, or the zero value if the log has none.
 	Logged func(ctx context.Context) (election.Membership, error)
+	// Record adds a started recovery to the cluster's history. peers can include addresses of the lost nodes.
+	Record func(r adminapi.ForcedRecovery, peers []adminapi.Peer)
+	// CommitTime returns the time of the last committed batch in the node's log, as [store.Store.CommitTime] does.
+	CommitTime func(ctx context.Context) (time.Time, error)
+	// CommitsNeedQuorum reports whether the sync mode keeps an isolated leader from committing.
+	CommitsNeedQuorum func() bool
 }
 
 // Group is the part of [group.Group] that [Elections] uses.
@@ -98,7 +104,9 @@ func (e Elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 	if err != nil {
 		return adminapi.Recovery{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	report := plan.report()
+	plan.at = time.Now()
+	plan.lossSince = e.findLossStart(ctx, plan)
+	report, summary := plan.report()
 	if !apply {
 		return report, nil
 	}
@@ -109,6 +117,9 @@ func (e Elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 		err = g.WriteCluster(ctx, znode.ClusterData(plan.next), plan.view.Version)
 	} else {
 		err = g.CreateCluster(ctx, znode.ClusterData(plan.next))
+	}
+	if err == nil {
+		e.Record(summary, lostAddresses(request))
 	}
 	report.Epoch = uint64(plan.next.Epoch)
 	return report, err
@@ -121,6 +132,9 @@ type recovery struct {
 	next     election.Cluster // cluster record to write to ZooKeeper
 	chosen   string           // ID of the node whose log the cluster recovers from
 	offers   map[string]election.Offer
+
+	at        time.Time // time of the plan
+	lossSince time.Time // see [adminapi.ForcedRecovery]
 }
 
 // planRecovery chooses the log to recover from. It needs the status of every node in the snapshot.
@@ -268,8 +282,8 @@ func parseLogEnd(e adminapi.LogEnd) record.LogEnd {
 	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
 }
 
-// report lists the logs of all members and describes the data loss.
-func (r *recovery) report() adminapi.Recovery {
+// report lists the logs of all members and describes the data loss. It also returns the record for the cluster's history.
+func (r *recovery) report() (adminapi.Recovery, adminapi.ForcedRecovery) {
 	var logs []adminapi.RecoveryLog
 	var newest record.LogEnd // highest known end of any log
 	var down []string
@@ -285,18 +299,20 @@ func (r *recovery) report() adminapi.Recovery {
 		}
 	}
 	end := r.offers[r.chosen].End
+	summary := r.summarize(newest)
 	report := adminapi.Recovery{
-		Logs:    logs,
-		Source:  r.chosen,
-		Version: r.view.Version,
-		End:     recoveryLogEnd(end),
-		Loss:    r.describeLoss(end, newest, down),
-		Lost:    r.next.Forced.Lost,
+		Logs:      logs,
+		Source:    r.chosen,
+		Version:   r.view.Version,
+		End:       recoveryLogEnd(end),
+		Loss:      describeLoss(summary, newest, down),
+		LossSince: summary.LossSince,
+		Lost:      r.next.Forced.Lost,
 	}
 	if len(report.Lost) > 0 {
 		report.Members = slices.Sorted(maps.Keys(r.next.Members))
 	}
-	return report
+	return report, summary
 }
 
 // describeDownMember describes the log of a member that is not running. Only its entry in the progress
@@ -381,29 +397,6 @@ func (r *recovery) diskState(s adminapi.RecoveryNode) string {
 		return "new disk"
 	}
 	return "intact"
-}
-
-// describeLoss describes the data that is lost if the cluster recovers from a log with the given end.
-// newest is the highest known end of any log, and down lists the members that are not running.
-func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
-	s := r.running[r.chosen]
-	hasLostNodes := len(r.next.Forced.Lost) > 0 // they may have elected another leader
-	switch {
-	case s.Role == adminapi.RoleLeader && !hasLostNodes:
-		return "No confirmed message is lost: " + r.chosen + " is the current leader."
-	case end.Before(newest):
-		size := ""
-		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
-			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
-		}
-		return fmt.Sprintf("Messages stored after this position are LOST, up to at least %v%s.\n"+
-			"Messages acknowledged by consumers in that range are delivered again.", newest, size)
-	case hasLostNodes:
-		return "No loss is known. Messages that were stored only on the lost nodes would be LOST."
-	case len(down) > 0:
-		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
-	}
-	return "No loss is known. Messages that were stored only on a replaced disk would be LOST."
 }
 
 func describeRecoveryEnd(e record.LogEnd) string {

@@ -1,12 +1,15 @@
 package elections
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
 	"baton/repl/election"
+	"baton/store/record"
 	"baton/zkclient/group"
 )
 
@@ -80,8 +83,39 @@ func TestRecoveryWithoutLostNodes(t *testing.T) {
 
 	r, err := plan([]string{"n1"}, "n3", "n2", "n3")
 	require.NoError(t, err)
-	report := r.report()
+	report, _ := r.report()
 	require.Equal(t, []string{"n2", "n3"}, report.Lost)
 	require.Equal(t, []string{"n1"}, report.Members)
 	require.Contains(t, report.Loss, "would be LOST", "the lost nodes may have replaced the leader")
+}
+
+func TestLossIsDatedWhereTheLogsAllowIt(t *testing.T) {
+	at := time.Date(2026, 5, 14, 23, 59, 0, 0, time.UTC)
+	end := record.LogEnd{Epoch: 1, Position: 100}
+	quarantined := adminapi.LogCopy{IntactUpTo: recoveryLogEnd(end), CommitTime: at.Add(-time.Hour)}
+	for name, c := range map[string]struct {
+		planner       string
+		salvage, weak bool
+		want          string
+	}{
+		"the source":        {planner: "n1", want: "confirmed between 2026-05-14 23:58:00 and 23:59:01 UTC (1m01s)."},
+		"a quarantined log": {planner: "n2", salvage: true, want: "between 2026-05-14 22:59:00 and"},
+		"another node":      {planner: "n2", want: "(50 bytes of log).\nMessages acknowledged"},
+		"a weak sync mode":  {planner: "n1", weak: true, want: "(50 bytes of log).\nMessages acknowledged"},
+	} {
+		e := Elections{
+			Node:              c.planner,
+			CommitTime:        func(context.Context) (time.Time, error) { return at.Add(-time.Minute), nil },
+			CommitsNeedQuorum: func() bool { return !c.weak },
+		}
+		r := &recovery{
+			at:      at,
+			chosen:  "n1",
+			offers:  map[string]election.Offer{"n1": {End: end, Salvage: c.salvage}},
+			running: map[string]adminapi.RecoveryNode{"n1": {Storage: &adminapi.Storage{Logs: []adminapi.LogCopy{quarantined}}}},
+		}
+		r.lossSince = e.findLossStart(t.Context(), r)
+		newest := record.LogEnd{Epoch: 1, Position: 150}
+		require.Contains(t, describeLoss(r.summarize(newest), newest, nil), c.want, name)
+	}
 }

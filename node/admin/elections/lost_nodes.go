@@ -3,6 +3,7 @@ package elections
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -27,6 +28,20 @@ func checkLost(lost []string, members []group.Member, nodes []adminapi.RecoveryN
 		}
 	}
 	return nil
+}
+
+// lostAddresses returns the valid admin addresses that a request has for its lost nodes.
+func lostAddresses(request adminapi.RecoveryRequest) (list []adminapi.Peer) {
+	const addressBytesMax = 300
+	for _, n := range request.Nodes {
+		for _, peer := range n.AbsentPeers {
+			_, _, err := net.SplitHostPort(peer.Admin)
+			if err == nil && len(peer.Admin) <= addressBytesMax && slices.Contains(request.Lost, peer.Node) {
+				list = append(list, peer)
+			}
+		}
+	}
+	return list
 }
 
 // checkRemovalNeeded refuses a forced recovery without the lost nodes if the running nodes can remove them safely.

@@ -100,6 +100,9 @@ type Parts struct {
 	ZKEnsemble      func() []adminapi.ZooKeeperServer
 	Faults          func() (crashes, linkBreaks []adminapi.Fault)
 	Service         func() (newest adminapi.ServicePeriod, count int)
+	Recoveries      func() []adminapi.ForcedRecovery
+	SecondCluster   func() *adminapi.SecondCluster
+	AbsentPeers     func(group.Snapshot) []adminapi.Peer
 	Storage         func() adminapi.Storage
 	Halt            func() *adminapi.Halt
 	DiskProblem     func() (fault adminapi.DiskFault, reason string)
@@ -117,7 +120,6 @@ type Collector struct {
 	ready   readinessMonitor
 	history history
 	rates   rates.Tracker
-	peers   knownPeers
 }
 
 // New returns a Collector. Sampled values are zero until Run is called.

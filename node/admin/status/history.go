@@ -164,6 +164,7 @@ func (c *Collector) addHistory(s *adminapi.Status, elections []adminapi.Election
 	workload := c.currentWorkload()
 	s.History = adminapi.History{Symptoms: workload.Symptoms, Omitted: workload.Omitted, Elections: elections}
 	s.History.Crashes, s.History.LinkBreaks = c.cfg.Parts.Faults()
+	s.History.Recoveries = c.cfg.Parts.Recoveries()
 	s.History.Service, s.History.ServicePeriods = c.cfg.Parts.Service()
 	if nodeSymptoms := c.history.node.Load(); nodeSymptoms != nil {
 		s.History.Symptoms = slices.Concat(*nodeSymptoms, workload.Symptoms)

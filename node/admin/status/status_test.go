@@ -55,6 +55,11 @@ func TestStatusCombinesTheRoleAndTheParts(t *testing.T) {
 			Stopping:    zero[bool],
 			Probes:      zero[map[string]readiness.Probes],
 			ClusterSize: func() int { return 5 },
+
+			Recoveries:    zero[[]adminapi.ForcedRecovery],
+			SecondCluster: zero[*adminapi.SecondCluster],
+			AbsentPeers:   func(group.Snapshot) []adminapi.Peer { return nil },
+
 			ZKEnsemble:  zero[[]adminapi.ZooKeeperServer],
 			Service:     func() (adminapi.ServicePeriod, int) { return adminapi.ServicePeriod{}, 0 },
 			Faults:      func() (crashes, linkBreaks []adminapi.Fault) { return nil, nil },

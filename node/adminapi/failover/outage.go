@@ -23,6 +23,8 @@ type Outage struct {
 	Ongoing  bool   `json:",omitempty"` // service has not returned; Duration, LeaderAfter and Epoch are zero
 	Cause    string // short phrase, such as "n2 lost its quorum"
 	Details  string `json:",omitempty"` // phrase that adds to Cause, such as "missing: n1, n3"
+	// Recovery names the forced recovery that has ended the outage, and states what it may have lost. It is normally empty.
+	Recovery string `json:",omitempty"`
 
 	LeaderBefore, LeaderAfter string // empty if unknown
 	EpochBefore, Epoch        uint64 // equal if there was no election; 0 if unknown
@@ -57,13 +59,16 @@ type period []witness
 
 // findOutages returns the outages between the recorded periods, oldest first. It also returns the outage that
 // has begun if the newest period has ended, or nil if there are no records. It sorts the records.
-func findOutages(records []witness) (ended []Outage, next *Outage) {
-	periods := groupPeriods(records)
+func findOutages(records []witness, recoveries []adminapi.ForcedRecovery) (ended []Outage, next *Outage) {
+	periods := groupPeriods(withoutSecondClusters(records, recoveries))
 	if len(periods) == 0 {
 		return nil, nil
 	}
 	first := periods[0].lowerBound()
-	if first.Duration > 0 { // new nodes have not waited, so the first election is no outage
+	if periods[0][0].Number == 1 {
+		first.Recovery = describeRecoveries(recoveries, first.Epoch-1, first.Epoch)
+	}
+	if first.Duration > 0 || first.Recovery != "" { // new nodes have not waited, so the first election is no outage
 		ended = append(ended, first)
 	}
 	recorders := map[string]bool{} // nodes whose records reach back to the period
@@ -71,7 +76,9 @@ func findOutages(records []witness) (ended []Outage, next *Outage) {
 		for _, w := range before {
 			recorders[w.node] = true
 		}
-		ended = append(ended, outageBetween(before, periods[i+1], len(recorders)))
+		o := outageBetween(before, periods[i+1], len(recorders))
+		o.Recovery = describeRecoveries(recoveries, before[0].Epoch, o.Epoch)
+		ended = append(ended, o)
 	}
 	newest := periods[len(periods)-1]
 	for _, w := range newest {

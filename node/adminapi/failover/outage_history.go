@@ -27,6 +27,8 @@ type nodeRecords struct {
 	offset    time.Duration            // the node's clock minus the observer's clock
 	periods   []adminapi.ServicePeriod // oldest first
 	fetched   listVersion
+
+	recoveries []adminapi.ForcedRecovery
 }
 
 // A listVersion changes when a node's list of periods changes, other than in its last element.
@@ -49,6 +51,7 @@ func (h *OutageHistory) Observe(s *adminapi.Status, requested, received time.Tim
 	h.mu.Lock()
 	n := h.recordsOf(s)
 	n.adjustOffset(s.Now, requested, received)
+	n.recoveries = s.History.Recoveries
 	isCurrent := n.fetched == version
 	h.mu.Unlock()
 	if version.count == 0 {
@@ -133,15 +136,17 @@ func (h *OutageHistory) Outages() (ended []Outage, next *Outage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var records []witness
+	var recoveries []adminapi.ForcedRecovery
 	for id, n := range h.nodes {
 		if n.clusterID != h.clusterID {
 			continue
 		}
+		recoveries = adminapi.MergeRecoveries(recoveries, n.recoveries)
 		for _, p := range n.periods {
 			p.Start = p.Start.Add(-n.offset)
 			p.End = p.End.Add(-n.offset)
 			records = append(records, witness{ServicePeriod: p, node: id})
 		}
 	}
-	return findOutages(records)
+	return findOutages(records, recoveries)
 }

@@ -285,12 +285,22 @@ func (c *Certificates) DialPeer(
 
 // PeerHTTP returns a new HTTP client for the admin ports of other nodes. The caller owns its idle connections.
 // With --plain admin, the client also reaches nodes that have no certificates yet.
-func (c *Certificates) PeerHTTP() *http.Client {
+func (c *Certificates) PeerHTTP() *http.Client { return c.newPeerHTTP(func(*tls.Config) {}) }
+
+// AnonymousPeerHTTP is like [Certificates.PeerHTTP], but the client presents no certificate.
+func (c *Certificates) AnonymousPeerHTTP() *http.Client {
+	return c.newPeerHTTP(func(config *tls.Config) { config.GetClientCertificate = nil })
+}
+
+// newPeerHTTP implements PeerHTTP. If TLS is enabled, edit can change the client's configuration.
+func (c *Certificates) newPeerHTTP(edit func(*tls.Config)) *http.Client {
 	plainClient := adminapi.NewHTTPClient(adminapi.HTTPConfig{Network: c.cfg.Network})
 	if c.keys == nil {
 		return plainClient
 	}
-	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig(""), Network: c.cfg.Network})
+	config := c.keys.NodeClientConfig("")
+	edit(config)
+	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: config, Network: c.cfg.Network})
 	if c.cfg.allowsPlaintext(listener.Admin) {
 		client.Transport = plaintextFallback{secure: client.Transport, plain: plainClient.Transport}
 	}

@@ -55,12 +55,15 @@ func (s *Inspector) SetDamage(why string) {
 // inspectionInterval is how often the node checks whether quarantined logs were deleted.
 const inspectionInterval = 5 * time.Second
 
+// RecoveryAfter returns the first forced recovery after an epoch.
+type RecoveryAfter func(epoch uint64) (r adminapi.ForcedRecovery, found bool)
+
 // Run inspects the logs after each change, and periodically, until ctx ends.
-func (s *Inspector) Run(ctx context.Context) {
+func (s *Inspector) Run(ctx context.Context, recoveryAfter RecoveryAfter) {
 	tick := time.NewTicker(inspectionInterval)
 	defer tick.Stop()
 	for {
-		s.refreshLogs(ctx)
+		s.refreshLogs(ctx, recoveryAfter)
 		select {
 		case <-ctx.Done():
 			return
@@ -72,7 +75,7 @@ func (s *Inspector) Run(ctx context.Context) {
 
 // refreshLogs inspects the quarantined logs and a damaged current log, and stores the results. It reuses
 // earlier results unless SetDamage has invalidated them.
-func (s *Inspector) refreshLogs(ctx context.Context) {
+func (s *Inspector) refreshLogs(ctx context.Context, recoveryAfter RecoveryAfter) {
 	s.mu.Lock()
 	damaged := s.damage != ""
 	changes := s.changes
@@ -87,6 +90,9 @@ func (s *Inspector) refreshLogs(ctx context.Context) {
 		names = append(names, store.CurrentLog)
 	}
 	logs := inspectLogs(ctx, s.dir, names, known)
+	for i := range logs {
+		addDiscarded(ctx, s.dir, &logs[i], recoveryAfter)
+	}
 
 	s.mu.Lock()
 	s.logs = logs
@@ -104,13 +110,35 @@ func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []
 			continue
 		}
 		survey, err := store.SurveyLog(ctx, cfg, name)
-		described := adminapi.LogCopy{Name: name, IntactUpTo: apiLogEnd(survey.Usable), LastKnownEnd: apiLogEnd(survey.End)}
+		described := adminapi.LogCopy{
+			Name:         name,
+			IntactUpTo:   apiLogEnd(survey.Usable),
+			LastKnownEnd: apiLogEnd(survey.End),
+			CommitTime:   survey.CommitTime,
+		}
 		if err != nil {
 			described.Error = err.Error()
 		}
 		logs = append(logs, described)
 	}
 	return logs
+}
+
+// addDiscarded sets log.Discarded if a forced recovery has discarded a part of the log. After a read error, it leaves
+// the field for the next inspection.
+func addDiscarded(ctx context.Context, cfg store.Config, log *adminapi.LogCopy, recoveryAfter RecoveryAfter) {
+	if log.Discarded != nil || log.Error != "" {
+		return
+	}
+	r, found := recoveryAfter(max(log.IntactUpTo.Epoch, log.LastKnownEnd.Epoch))
+	if !found || !r.Discards(log.IntactUpTo) {
+		return
+	}
+	kept := record.LogEnd{Epoch: record.Epoch(r.End.Epoch), Position: record.Position(r.End.Position)}
+	newer, err := store.SurveyNewer(ctx, cfg, log.Name, kept)
+	if err == nil {
+		log.Discarded = &adminapi.DiscardedRecords{Messages: newer.Count, AtLeast: newer.Trimmed, First: newer.First, Last: newer.Last}
+	}
 }
 
 // Describe summarizes the current and quarantined logs for Status.Storage.

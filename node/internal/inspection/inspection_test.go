@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi"
 	"baton/store"
 )
 
@@ -23,7 +24,9 @@ func TestDamageIsKeptUntilClearedAndInspected(t *testing.T) {
 	logs.SetDamage("")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	logs.Run(ctx) // returns after one inspection
+	logs.Run(ctx, noRecovery) // returns after one inspection
 	require.Empty(t, logs.Describe().Corruption)
 	require.True(t, logs.Describe().Surveyed)
 }
+
+func noRecovery(uint64) (r adminapi.ForcedRecovery, found bool) { return r, false }
