@@ -132,7 +132,7 @@ func (s *Snapshot) OutagesByAction() map[string][]time.Duration {
 	durations := map[string][]time.Duration{}
 	for _, o := range s.Outages {
 		r := o.FindRun(s.Failovers)
-		measured := !o.Ongoing && o.Accuracy == failover.Exact
+		measured := !o.Ongoing && o.Accuracy == failover.Exact && o.Recovery == ""
 		if measured && r != nil && r.HasKnownFault() && !o.Predates(*r) && !r.Compound && r.Automatic() {
 			durations[r.Action] = append(durations[r.Action], o.Duration)
 		}

@@ -28,6 +28,10 @@ func NewFailover(e failover.Election, events []adminapi.Event) runreport.Failove
 	if e.WaitedForZooKeeper() && delayed >= 0 {
 		f.Phases[delayed].Why = "This phase waited for ZooKeeper. " + f.Phases[delayed].Why
 	}
+	if e.Outage.Recovery != "" {
+		sealed := &f.Phases[failover.PhaseSealed]
+		sealed.Why = "This phase waited for a " + e.Outage.Recovery + ". " + sealed.Why
+	}
 	return f
 }
 

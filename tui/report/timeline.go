@@ -28,7 +28,10 @@ func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
 	}
 	for i, o := range s.Outages { // r.Outages has the same order
 		entry := runreport.Entry{At: o.Start, Kind: runreport.EntryOutage, Text: r.Outages[i].Summary}
-		if o.HasElection() {
+		switch {
+		case o.Recovery != "":
+			entry.Kind = runreport.EntryRecovery
+		case o.HasElection():
 			entry.Kind = runreport.EntryFailover
 		}
 		if o.Ongoing || since.Sub(o.End()) < outageLookback {

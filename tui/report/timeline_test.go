@@ -1,6 +1,7 @@
 package report_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -53,4 +54,13 @@ func TestTimelineHasOneOrderOfTime(t *testing.T) {
 	for _, text := range []string{r.Text(), r.Markdown()} {
 		require.Regexp(t, `(?s)Messages since.*Timeline`, text, "a long timeline must not hide the number of lost messages")
 	}
+}
+
+func TestReportNamesAForcedRecovery(t *testing.T) {
+	s := tuitest.MustState("two-failovers")
+	s.Outages = slices.Clone(s.Outages)
+	s.LastOutage().Recovery = "forced recovery: 2 minutes may be lost"
+	text := report.New(s, nil, s.At).Markdown()
+	require.Regexp(t, `\| recovery \| .*, ended by a forced recovery: 2 minutes may be lost \|`, text)
+	require.Regexp(t, `\| sealed \| .* \| This phase waited for a forced recovery`, text)
 }

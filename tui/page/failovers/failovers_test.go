@@ -46,3 +46,11 @@ func TestSelectionStaysOnItsOutage(t *testing.T) {
 	require.Contains(t, d.View(), "outage: fault 1.")
 	require.Regexp(t, `▸ .* fault 1 `, d.View())
 }
+
+func TestListNamesAForcedRecovery(t *testing.T) {
+	d := pagetest.New(t, Screen, "attached", 140, 24)
+	s := d.Context.Snap
+	s.Outages = []failover.Outage{{Start: s.At, Cause: "n2 failed", Recovery: "forced recovery: 2 minutes may be lost"}}
+	require.Regexp(t, `▸ .* forced recovery \(n2 failed\)`, d.View())
+	require.Contains(t, d.View(), "The outage ended with a forced recovery")
+}

@@ -59,7 +59,11 @@ func outageTable(f page.Frame) component.Table {
 		if o.Ongoing {
 			leader = f.Theme.Paint(style.Bad, "ongoing")
 		}
-		row := []string{component.FormatFullTime(f.Snap.At, o.Start), o.ElapsedText(f.Snap.At), o.Cause, leader}
+		cause := o.Cause
+		if o.Recovery != "" {
+			cause = f.Theme.Paint(style.Bad, "forced recovery") + " (" + cause + ")"
+		}
+		row := []string{component.FormatFullTime(f.Snap.At, o.Start), o.ElapsedText(f.Snap.At), cause, leader}
 		for i, cell := range row {
 			const maxColumnWidth = 21
 			column := &table.Columns[i]
@@ -88,6 +92,9 @@ func describeOutage(s *data.Snapshot, o failover.Outage) string {
 		text += fmt.Sprintf(". %s began to serve epoch %d at %s.", o.LeaderAfter, o.Epoch, end)
 	default:
 		text += fmt.Sprintf(". %s served again at %s, without an election.", o.LeaderAfter, end)
+	}
+	if o.Recovery != "" {
+		text += " The outage ended with a " + o.Recovery + "."
 	}
 	switch o.Accuracy {
 	case failover.About:
