@@ -101,6 +101,8 @@ type Node struct {
 
 	zkServers *zkmonitor.Monitor
 
+	recovery recoveryComponents
+
 	bound     listener.Addresses // listen addresses, with the actual replication and admin ports
 	published listener.Addresses // addresses at which others reach this node
 
@@ -271,6 +273,7 @@ func (n *Node) newReplServer(ln net.Listener) (*repl.Server, error) {
 // createMonitors creates the components that observe the node and the cluster. They need the store and
 // the election group.
 func (n *Node) createMonitors() {
+	n.recovery = n.newRecoveryComponents()
 	n.watchdog = n.newWatchdog()
 	n.prober = n.newProber()
 	n.ports = n.newPortMonitor()
@@ -412,7 +415,9 @@ func (n *Node) startLoops(ctx context.Context) *sync.WaitGroup {
 	loops.Go(func() { n.trimmer.Run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
 	loops.Go(func() { n.runPresenceCheck(ctx) })
-	loops.Go(func() { n.logs.Run(ctx) })
+	loops.Go(func() { n.logs.Run(ctx, n.recovery.log.RecoveryAfter) })
+	loops.Go(func() { n.recovery.log.Run(ctx) })
+	loops.Go(func() { n.recovery.secondCluster.Run(ctx) })
 	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.watchdog.Run(ctx) })
