@@ -77,8 +77,7 @@ func (b Block) Remaining() time.Duration {
 	return time.Duration((b.RemainingMS+999)/1000) * time.Second
 }
 
-// Blocks returns the leader's active blocks, oldest first. The error wraps [ErrUnsupported] if the leader's version
-// cannot list them.
+// Blocks returns the leader's active blocks, oldest first.
 func (c *Client) Blocks(ctx context.Context) (list []Block, err error) {
 	err = c.callJSON(ctx, http.MethodGet, "/v1/blocks", nil, &list)
 	return list, err

@@ -162,7 +162,6 @@ type ScheduleSetResult struct {
 }
 
 // RemoveScheduleSet is like [Client.RemoveSchedules] for a set, whose JSON must not exceed [MoveMax]. It has no preview.
-// The error wraps [ErrUnsupported] if the leader's version has no such request.
 func (c *Client) RemoveScheduleSet(ctx context.Context, set ScheduleSet) (result ScheduleSetResult, err error) {
 	resp, err := c.sendJSON(ctx, http.MethodPost, "/v1/schedule-sets/delete", nil, set)
 	if err != nil {

@@ -97,11 +97,8 @@ func (b *Batcher) Send(ctx context.Context, messages []Outgoing) (int, error) {
 // nextBatch returns the messages for the next round trip on s, and gives each one a DedupHeader.
 func (b *Batcher) nextBatch(s *session, messages []Outgoing) []Outgoing {
 	limit := 1
-	switch {
-	case s.batches:
+	if s.batches {
 		limit = b.size
-	case s.shovel:
-		limit = min(b.size, max(b.OrdinaryMax, 1))
 	}
 	batch := messages[:min(limit, len(messages))]
 	bytes := 0

@@ -184,7 +184,6 @@ func TestBatcherStoresAPrefixOfItsMessagesOnce(t *testing.T) {
 		"batches grow":       {&batchBroker{features: batches}, 0, 15, "1 2 4 8", 0, 15},
 		"slow batches stay":  {&batchBroker{features: batches, outcome: slow}, 0, 3, "1 1 1", 0, 3},
 		"another broker":     {&batchBroker{}, 4, 3, "1 1 1", 0, 3},
-		"an earlier version": {&batchBroker{features: shovel}, 4, 10, "4o 4o 2o", 0, 10},
 		"small transactions": {&batchBroker{features: both}, 4, 12, "4o 8", 0, 12},
 		"no shovel":          {&batchBroker{features: batches}, 4, 4, "4", 0, 4},
 		"a refused message":  {&batchBroker{features: batches, refuses: "7"}, 0, 15, "1 2 4 3 3 1", 0, 6},

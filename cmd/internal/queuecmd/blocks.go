@@ -1,7 +1,6 @@
 package queuecmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -54,10 +53,6 @@ func printBlocks(out io.Writer, rows []blockRow) error {
 // appendBlocks prints the active blocks below the table of connections, if there are any.
 func appendBlocks(cmd *cobra.Command, out io.Writer, admin *adminapi.Client) error {
 	list, err := admin.Blocks(cmd.Context())
-	if errors.Is(err, adminapi.ErrUnsupported) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "The leader runs an earlier version, which does not list blocks.")
-		return nil
-	}
 	if err != nil || len(list) == 0 {
 		return err
 	}

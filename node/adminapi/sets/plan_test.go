@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -44,29 +43,6 @@ func TestMoveEndsWithTheLeadership(t *testing.T) {
 	require.Equal(t, adminapi.CodeNoQueue, results[1].Error.Code)
 	require.True(t, sets.IsInDoubt(results[2].Error))
 	require.Equal(t, adminapi.NotAttempted("c"), results[3])
-}
-
-func TestLeaderWithoutBoundsPurgesOnlyUnchangedQueues(t *testing.T) {
-	var arrivals atomic.Int64
-	admin := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.Method == http.MethodGet:
-			fmt.Fprintf(w, `[{"name":"a","enqueued":%d},{"name":"b","enqueued":1}]`, 1+arrivals.Load())
-		case r.URL.Query().Has("dry_run"):
-			io.WriteString(w, `{"queue":"a","done":1} {"queue":"b","done":1}`)
-		default:
-			body, _ := io.ReadAll(r.Body)
-			assert.JSONEq(t, `{"queues":["b"]}`, string(body))
-			io.WriteString(w, `{"queue":"b","done":1}`)
-		}
-	})
-	plan, err := sets.Job{Action: sets.Purge, Queues: []string{"a", "b"}}.Preview(t.Context(), admin, nil)
-	require.NoError(t, err)
-	arrivals.Add(1)
-	results, err := plan.Run(t.Context(), admin, nil)
-	require.NoError(t, err)
-	require.ErrorContains(t, results[0].Error, "messages have arrived")
-	require.Equal(t, adminapi.QueueResult{Queue: "b", Done: 1}, results[1])
 }
 
 func TestManyReferencesAreSentInParts(t *testing.T) {

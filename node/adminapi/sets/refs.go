@@ -12,8 +12,7 @@ import (
 const RefsMax = 50_000
 
 // FindEnd returns the bound between the present messages of a queue and later ones. No message of a queue that is deleted
-// and created again precedes it. FindEnd needs the role operate, and reads no message. The result is nil if the leader's
-// version has no bounds.
+// and created again precedes it. FindEnd needs the role operate, and reads no message.
 func FindEnd(ctx context.Context, admin *adminapi.Client, queue string) ([]string, error) {
 	p, err := admin.Preview().Remove(ctx, queue, []string{adminapi.Ref{}.String()}, nil)
 	return p.End, err

@@ -46,20 +46,6 @@ func TestDeleteScheduleIDs(t *testing.T) {
 	require.Len(t, list.Items(sets.Done, sets.Gone), len(ids))
 }
 
-func TestDeleteScheduleIDsOnAnEarlierLeader(t *testing.T) {
-	admin := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v1/schedules" {
-			http.NotFound(w, r)
-			return
-		}
-		fmt.Fprintf(w, `{"deleted":%s}`, r.URL.Query().Get("id"))
-	})
-	list, err := sets.DeleteScheduleIDs(t.Context(), admin, []string{"0", "1"}, nil)
-	require.NoError(t, err)
-	require.Equal(t, []adminapi.ScheduleFilter{{ID: "0"}}, list.Items(sets.Gone))
-	require.Equal(t, []adminapi.ScheduleFilter{{ID: "1"}}, list.Items(sets.Done))
-}
-
 func TestWhichRequestsDeleteScheduleIDs(t *testing.T) {
 	const single, set = "/v1/schedules", "/v1/schedule-sets/delete"
 	for name, test := range map[string]struct {

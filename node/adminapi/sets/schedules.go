@@ -2,7 +2,6 @@ package sets
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"baton/node/adminapi"
@@ -36,7 +35,8 @@ func DeleteScheduleIDs(
 	ctx context.Context, admin *adminapi.Client, ids []string, report func(adminapi.SetProgress),
 ) (list Outcomes[adminapi.ScheduleFilter], ended error) {
 	if len(ids) == 1 { // the audit entry of this request has the whole ID
-		return deleteSchedulesSingly(ctx, admin, ids, report)
+		_, list, ended = DeleteSchedules(ctx, admin, []adminapi.ScheduleFilter{{ID: ids[0]}}, report)
+		return list, ended
 	}
 	missing := map[string]bool{}
 	completed := 0
@@ -51,9 +51,6 @@ func DeleteScheduleIDs(
 		}
 		return err
 	})
-	if len(parts) > 0 && errors.Is(parts[0].Err, adminapi.ErrUnsupported) { // the leader has an earlier version
-		return deleteSchedulesSingly(ctx, admin, ids, report)
-	}
 	for _, part := range parts {
 		for _, id := range part.Item {
 			o := Outcome[adminapi.ScheduleFilter]{adminapi.ScheduleFilter{ID: id}, part.State, part.Err}
@@ -63,18 +60,6 @@ func DeleteScheduleIDs(
 			list = append(list, o)
 		}
 	}
-	return list, ended
-}
-
-// deleteSchedulesSingly implements DeleteScheduleIDs with one request for each ID.
-func deleteSchedulesSingly(
-	ctx context.Context, admin *adminapi.Client, ids []string, report func(adminapi.SetProgress),
-) (list Outcomes[adminapi.ScheduleFilter], ended error) {
-	filters := make([]adminapi.ScheduleFilter, len(ids))
-	for i, id := range ids {
-		filters[i].ID = id
-	}
-	_, list, ended = DeleteSchedules(ctx, admin, filters, report)
 	return list, ended
 }
 

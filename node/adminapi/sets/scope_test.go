@@ -132,9 +132,9 @@ func TestPlanOfAMoveKeepsItsFilterAndBound(t *testing.T) {
 
 // Each request of a plan fails in turn. The plan must send no further request.
 func TestPlanEndsAtAFailedRequest(t *testing.T) {
-	withoutBounds := []string{`{"queue":"a","done":1,"first_refs":["4-1"]}`, `[{"name":"a"}]`, `{}`, `[{"name":"a"}]`}
-	for n := range len(withoutBounds) + 1 {
-		leader := script(t, append(slices.Clone(withoutBounds[:n]), adminapi.CodeNotLeader)...)
+	responses := []string{`{"queue":"a","done":1,"first_refs":["4-1"],"end":["4-2@1"]}`, `{}`}
+	for n := range len(responses) + 1 {
+		leader := script(t, append(slices.Clone(responses[:n]), adminapi.CodeNotLeader)...)
 		plan, err := sets.Job{Action: sets.Purge, Queues: []string{"a"}}.Preview(t.Context(), leader.Client, nil)
 		if err == nil {
 			var results sets.Results

@@ -69,13 +69,13 @@ func newPair(t *testing.T) (p *pair, lead func(record.Epoch, time.Duration) bool
 
 func TestClosedPortNeedsASuitableFollower(t *testing.T) {
 	for name, edit := range map[string]func(*group.MemberData){
-		"port in use":   func(m *group.MemberData) { m.ClientPorts = group.PortsInUse },
-		"earlier build": func(m *group.MemberData) { m.ClientPorts = "" },
-		"no OpenWire":   func(m *group.MemberData) { m.Protocols = nil },
-		"halted":        func(m *group.MemberData) { m.Weight = math.MinInt32 },
-		"stalled":       func(m *group.MemberData) { m.Stall.Epoch = 1 },
-		"unhealthy":     func(m *group.MemberData) { m.UnhealthyReason = "slow disk" },
-		"nearly full":   func(m *group.MemberData) { m.DiskNearlyFull = true },
+		"port in use": func(m *group.MemberData) { m.ClientPorts = group.PortsInUse },
+		"not checked": func(m *group.MemberData) { m.ClientPorts = "" },
+		"no OpenWire": func(m *group.MemberData) { m.Protocols = nil },
+		"halted":      func(m *group.MemberData) { m.Weight = math.MinInt32 },
+		"stalled":     func(m *group.MemberData) { m.Stall.Epoch = 1 },
+		"unhealthy":   func(m *group.MemberData) { m.UnhealthyReason = "slow disk" },
+		"nearly full": func(m *group.MemberData) { m.DiskNearlyFull = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -68,10 +67,7 @@ func (m *model) confirmUnblock(list []adminapi.Block) tea.Cmd {
 
 // blocksProblem returns why the blocks are unknown, or "".
 func (m *model) blocksProblem() string {
-	switch {
-	case errors.Is(m.blocksErr, adminapi.ErrUnsupported):
-		return "the leader runs an earlier version, which does not list blocks"
-	case m.blocksErr != nil:
+	if m.blocksErr != nil {
 		return "cannot list blocks: " + component.Clean(m.blocksErr.Error())
 	}
 	return ""

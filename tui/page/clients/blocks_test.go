@@ -35,9 +35,9 @@ func TestBlocksAreShownAndLifted(t *testing.T) {
 	require.Equal(t, []string{"unblock 1", "unblock 2", "unblock 3"}, c.Calls)
 }
 
-func TestEarlierLeaderListsOnlyClients(t *testing.T) {
+func TestClientsAreListedIfTheBlocksFail(t *testing.T) {
 	d, _ := startCluster(t, 80, 24)
-	result := listMsg{list: leakingClients(), blocksErr: adminapi.ErrUnsupported}
+	result := listMsg{list: leakingClients(), blocksErr: adminapi.ErrDenied}
 	require.Contains(t, d.Send(result).View(), "billing")
-	require.Contains(t, d.Send(page.OpenMsg{View: page.BlockView}, result).View(), "does not list blocks")
+	require.Contains(t, d.Send(page.OpenMsg{View: page.BlockView}, result).View(), "cannot list blocks")
 }
