@@ -74,45 +74,48 @@ func BenchmarkFrame(b *testing.B) {
 	}
 }
 
-// manyClients is a leader with 10,000 connections.
-type manyClients struct{ pagetest.Queues }
-
-func (*manyClients) Connections(context.Context, string) (list []adminapi.Connection, _ error) {
-	for i := range 10_000 {
-		list = append(list, adminapi.Connection{ID: uint64(i), Name: fmt.Sprint("worker-", i), Remote: fmt.Sprint("10.0.0.1:", i)})
-	}
-	return list, nil
-}
-
-// BenchmarkKeyDuringAction measures the answer to a key with 10,000 queues and 10,000 clients, while all rows are marked and
-// an action runs. Each key waits for a new snapshot, and for the list that is due after it.
+// BenchmarkKeyDuringAction measures the slowest answer to a key in each list of 10,000 rows, while all rows are marked and
+// an action runs. Each key waits for a new snapshot and a new list. The requests run in the background, so they do not count.
 func BenchmarkKeyDuringAction(b *testing.B) {
-	snaps := []*data.Snapshot{manyQueues(0), manyQueues(1)}
-	for _, s := range snaps {
-		s.Queues = append(s.Queues, s.Queues...)
-		for i := range s.Queues {
-			s.Queues[i].Name = longName + strconv.Itoa(100_000+i)
-		}
+	cluster := newItemCluster()
+	for i := range 10_000 {
+		cluster.items = append(cluster.items, 10_000+i)
 	}
-	for screen, keys := range map[string][]string{
-		page.QueueScreen:   {"*", "down", " ", "x", "esc", "s", "D", "end", "/", "t", "esc"},
-		page.ClientsScreen: {"*", "down", " ", "x", "esc", "s", "d", "esc", "/", "w", "esc"},
+	keys := []string{"*", "down", " ", "x", "esc", "s", "end", "/", "m", ".", "*", "1", "esc"}
+	for _, r := range []route{
+		{link: page.Link{Screen: page.QueueScreen}},
+		{link: page.Link{Screen: page.QueueScreen, View: "dlq"}},
+		{link: page.Link{Screen: page.QueueScreen, Item: "DLQ", Group: "item10000"}},
+		{link: page.Link{Screen: page.ClientsScreen}},
+		{link: page.Link{Screen: page.ClientsScreen, View: "login"}},
+		{link: page.Link{Screen: page.BlocksScreen}},
+		{link: page.Link{Screen: page.TopicsScreen}},
+		{link: page.Link{Screen: page.SchedulesScreen}},
+		{link: page.Link{Screen: page.TransactionsScreen}},
+		{link: page.Link{Screen: "subscriptions"}},
+		{link: page.Link{Screen: "audit"}},
 	} {
-		b.Run(screen, func(b *testing.B) {
-			cfg := Config{Launched: true, Queues: &manyClients{}, Theme: style.New(style.Colour, false, false)}
-			m := startModel(cfg, snaps[0], 140, 40)
-			var list tea.Msg
-			if load := m.ctx.Open(page.Link{Screen: screen}); load != nil {
-				list = load()
-			}
+		b.Run(r.String(), func(b *testing.B) {
+			m := startModel(Config{Launched: true, Queues: cluster, Theme: style.New(style.Colour, false, false)}, cluster.nextSnapshot(), 140, 40)
 			m.ctx.Start(&operation.Plan{Title: "delete 10000 queues"}, nil) // the action does not end, because its command never runs
+			request := m.ctx.Open(r.link)
 			var slowest time.Duration
 			for n := 0; b.Loop(); n++ {
+				var list tea.Msg
+				if request != nil {
+					list = request()
+				}
+				snap := cluster.nextSnapshot()
 				start := sysdep.CPUTime() // unaffected by other processes
-				m.Update(snapshotMsg{snap: snaps[n%len(snaps)]})
 				m.Update(list)
+				_, request = m.Update(snapshotMsg{snap: snap})
 				_ = m.View()
-				press(m, keys[n%len(keys)])
+				if key := keys[n%len(keys)]; key != "esc" || m.filter != nil || m.ctx.Dialogs.Top() != nil {
+					_, search := m.Update(pagetest.Key(key))
+					if search != nil && m.filter != nil { // it has replaced the pending request
+						request = search
+					}
+				}
 				_ = m.View()
 				slowest = max(slowest, sysdep.CPUTime()-start)
 			}

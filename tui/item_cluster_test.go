@@ -24,6 +24,7 @@ type itemCluster struct {
 	now     time.Time
 	created time.Time // time of all items
 	changes uint64
+	paged   bool // each page has two messages
 }
 
 func newItemCluster(items ...int) *itemCluster {
@@ -62,6 +63,9 @@ func (c *itemCluster) nextSnapshot() *data.Snapshot {
 }
 
 func (c *itemCluster) Browse(_ context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
+	if len(c.items) == 0 {
+		return adminapi.Page{}, &adminapi.Error{Code: adminapi.CodeNoQueue}
+	}
 	if queue != "DLQ" {
 		return adminapi.Page{}, nil
 	}
@@ -78,7 +82,11 @@ func (c *itemCluster) Browse(_ context.Context, queue string, b adminapi.Browse)
 		}
 	})
 	messages = slices.DeleteFunc(messages, func(m adminapi.Message) bool { return !strings.Contains(m.ID, b.Text) })
-	return adminapi.Page{Messages: messages}, nil
+	messages = slices.DeleteFunc(messages, func(m adminapi.Message) bool { return m.Ref <= b.After })
+	if c.paged && b.Limit == adminapi.BrowseLimit && len(messages) > 2 {
+		return adminapi.Page{Messages: messages[:2], Next: messages[1].Ref}, c.Err
+	}
+	return adminapi.Page{Messages: messages}, c.Err
 }
 
 func (c *itemCluster) Connections(_ context.Context, queue string) ([]adminapi.Connection, error) {
@@ -88,11 +96,11 @@ func (c *itemCluster) Connections(_ context.Context, queue string) ([]adminapi.C
 	return itemRows(c, func(n int, name string) adminapi.Connection {
 		remote := name + ":4000"
 		return adminapi.Connection{ID: uint64(n), Login: name, Remote: remote, Since: c.created, Sent: 1, Subscriptions: 1}
-	}), nil
+	}), c.Err
 }
 
 func (c *itemCluster) Blocks(context.Context) ([]adminapi.Block, error) {
-	return itemRows(c, func(n int, name string) adminapi.Block { return adminapi.Block{ID: uint64(n), ClientID: name} }), nil
+	return itemRows(c, func(n int, name string) adminapi.Block { return adminapi.Block{ID: uint64(n), ClientID: name} }), c.Err
 }
 
 func (c *itemCluster) Schedules(_ context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
@@ -101,19 +109,19 @@ func (c *itemCluster) Schedules(_ context.Context, l adminapi.ListSchedules) (ad
 	}
 	return adminapi.SchedulePage{Schedules: itemRows(c, func(_ int, name string) adminapi.Schedule {
 		return adminapi.Schedule{ID: name, Destination: "/queue/orders", Next: adminapi.UnixMilli(c.created.UnixMilli())}
-	})}, nil
+	})}, c.Err
 }
 
 func (c *itemCluster) Transactions(context.Context) ([]adminapi.Transaction, error) {
-	return itemRows(c, func(_ int, name string) adminapi.Transaction { return adminapi.Transaction{ID: name} }), nil
+	return itemRows(c, func(_ int, name string) adminapi.Transaction { return adminapi.Transaction{ID: name} }), c.Err
 }
 
 func (c *itemCluster) Audit(context.Context) (data.AuditLog, error) {
 	entries := itemRows(c, func(_ int, name string) adminapi.AuditEntry { return adminapi.AuditEntry{At: c.created, Details: name} })
 	slices.Reverse(entries) // the screen lists the last entry first
-	return data.AuditLog{Entries: entries}, nil
+	return data.AuditLog{Entries: entries}, c.Err
 }
 
 func (c *itemCluster) Topics(context.Context) ([]adminapi.Topic, error) {
-	return itemRows(c, func(_ int, name string) adminapi.Topic { return adminapi.Topic{Name: name} }), nil
+	return itemRows(c, func(_ int, name string) adminapi.Topic { return adminapi.Topic{Name: name} }), c.Err
 }

@@ -88,8 +88,7 @@ func namedObjectEntries(ctx *page.Context, s page.Screen, view, query string) []
 	if !ok {
 		return nil
 	}
-	namesOtherObject := view == "transaction" || view == "xa" || view == "subscription"
-	namesQueue := s.Name == page.PolicyScreen || s.Name == page.QueueScreen && !namesOtherObject
+	namesQueue := s.Name == page.PolicyScreen || s.Name == page.QueueScreen || s.Name == page.SchedulesScreen
 	queue, err := destination.ParseQueue(escape.ParseName(name))
 	if namesQueue && err == nil {
 		name = escape.Name(queue)

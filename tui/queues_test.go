@@ -69,7 +69,7 @@ func TestQueueScreen(t *testing.T) {
 		settle(t, m, "T")
 		settle(t, m, "down", "D")
 		require.Contains(t, m.View(), "n1-1-4 for /queue/orders,/topic/audit")
-		settle(t, m, "n", "D", "y", "T", "*", "D", "y")
+		settle(t, m, "n", "D", "y", "*", "D", "y")
 		require.Contains(t, m.View(), "deleted 2 scheduled messages")
 		want := []string{"delete schedules?id=n1-1-4", "delete schedules?id=n1-1-3", "delete schedules?id=n1-1-4"}
 		require.Equal(t, want, mutatingCalls(queues))

@@ -67,7 +67,7 @@ func TestEnterOpensCauseAndNextAction(t *testing.T) {
 		{
 			withSymptoms(adminapi.Symptom{Kind: string(health.OldTransaction), Name: "1:bb:02"}),
 			"transaction prepared",
-			"queue",
+			"transactions",
 			"prepared transactions",
 		},
 		{tuitest.MustState("paused"), "n3 paused", "logs", "Start or reconnect n3."},
@@ -218,11 +218,7 @@ func TestEnterSelectsNoUnrelatedRow(t *testing.T) {
 			m := startModelWith(screens, Config{Theme: plain(), Queues: &pagetest.Queues{}}, c.snap, 140, 40)
 			settle(t, m, "!", "enter")
 			screen := m.ctx.Screen
-			if c.snap.Problems[0].Object == health.OnTransaction {
-				require.NotRegexp(t, `▸ 1:`, m.View())
-			} else {
-				require.NotRegexp(t, selectedRow, m.View())
-			}
+			require.NotRegexp(t, selectedRow, m.View())
 			settle(t, m, c.action)
 			require.Equal(t, screen, m.ctx.Screen)
 			require.NotRegexp(t, `will be redelivered|decision is permanent|Fix the cause first`, m.View())

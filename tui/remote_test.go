@@ -99,7 +99,7 @@ func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 		}
 		flood := func() int64 {
 			for range 10 {
-				send(strings.Repeat("r", 100))
+				send(strings.Repeat("6\r", 100)) // closes and opens the queue
 			}
 			return queues.requests.Swap(0)
 		}

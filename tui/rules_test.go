@@ -1,6 +1,8 @@
 package tui
 
 import (
+	"errors"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -77,11 +79,8 @@ func (c *itemConsole) selected() string {
 	return ""
 }
 
-// changingKeys returns the keys that may change the cluster. A dialog has no bindings, so any letter may.
+// changingKeys returns the keys of the screen that may change the cluster.
 func (c *itemConsole) changingKeys() (keys []string) {
-	if c.ctx.Dialogs.Top() != nil {
-		return strings.Split("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", "")
-	}
 	for _, b := range c.router.localKeys() {
 		if b.Mutates {
 			keys = append(keys, b.Keys...)
@@ -92,15 +91,14 @@ func (c *itemConsole) changingKeys() (keys []string) {
 
 // act presses a key, accepts its questions, and returns the resulting changes.
 func (c *itemConsole) act(key string) string {
-	list := c.ctx.Dialogs.Top()
 	c.press(key)
-	return c.answer(list)
+	return c.answer()
 }
 
-// answer accepts the questions above a list, which is nil for a screen. It returns the resulting changes.
-func (c *itemConsole) answer(list dialog.Dialog) string {
+// answer accepts the open questions, and returns the resulting changes.
+func (c *itemConsole) answer() string {
 	for _, answer := range []string{"y", "backspace", "enter", "y"} {
-		if top := c.ctx.Dialogs.Top(); top != nil && top != list {
+		if c.ctx.Dialogs.Top() != nil {
 			c.press(answer)
 		}
 	}
@@ -149,6 +147,11 @@ func TestEveryViewFollowsTheRules(t *testing.T) {
 		"the list follows the cluster":              checkReload,
 		"the past has no later item":                checkPast,
 		"an action affects exactly the marked rows": checkMarks,
+		"a typed command reaches the palette":       checkCommand,
+		"no key acts on rows that are not shown":    checkUnusableRows,
+		"a page turn keeps the marks":               checkPages,
+		"no action uses an item that is gone":       checkGoneItem,
+		"the role view is offered no refused key":   checkViewRole,
 	}
 	var lists []string
 	for _, r := range allRoutes(t) {
@@ -165,14 +168,15 @@ func TestEveryViewFollowsTheRules(t *testing.T) {
 			if r.key == "enter" && !strings.Contains(c.front(), "item702") {
 				return // the view shows only the item that the key has opened
 			}
+			require.Nil(t, c.ctx.Dialogs.Top(), "a list is a screen, and no dialog")
 			lists = append(lists, r.String())
 			for name, check := range listRules {
 				t.Run(name, func(t *testing.T) { check(t, r) })
 			}
 		})
 	}
-	require.Subset(t, lists, []string{"queue", "queue dlq", "queue dlq o", "queue schedule", "queue subscription", "queue transaction"})
-	require.Subset(t, lists, []string{"clients", "clients login", "clients host", "clients block", "topics", "audit"})
+	require.Subset(t, lists, []string{"queue", "queue dlq", "queue dlq o", "schedules", "subscriptions", "transactions"})
+	require.Subset(t, lists, []string{"clients", "clients login", "clients host", "blocks", "topics", "audit"})
 }
 
 func checkSelection(t *testing.T, r route) {
@@ -226,7 +230,7 @@ func (c *itemConsole) menuKeys() (keys []string) {
 
 func checkMarks(t *testing.T, r route) {
 	c := startItemConsole(t).follow(r)
-	if len(c.changingKeys()) == 0 || r.link.View == "transaction" { // each transaction needs a decision of its own
+	if len(c.changingKeys()) == 0 || r.link.Screen == page.TransactionsScreen { // each transaction needs a decision of its own
 		return
 	}
 	start := func() *itemConsole {
@@ -243,16 +247,15 @@ func checkMarks(t *testing.T, r route) {
 			continue
 		}
 		c := start()
-		list := c.ctx.Dialogs.Top()
 		c.press("x", key)
 		require.Empty(t, mutatingCalls(&c.cluster.Queues), "key %s asks first", key)
 		question := c.front()
 		c.change(700, 701, 702, 703)
-		changes := c.answer(list)
+		changes := c.answer()
 		require.NotRegexp(t, `\b(item)?70[02]\b`, changes, "key %s spares an unmarked row and a later one", key)
 		require.Regexp(t, `(?s)701.*703`, changes, "key %s", key)
-		if r.link.View != "block" {
-			require.Regexp(t, `\$ baton |Enter the target`, question, "key %s", key)
+		if r.link.Screen != page.BlocksScreen {
+			require.Regexp(t, `\$ baton |A question with`, question, "key %s", key)
 			require.Len(t, c.cluster.Actions, 1, "key %s records its result", key)
 		}
 
@@ -275,9 +278,8 @@ func checkMarks(t *testing.T, r route) {
 
 	for _, mark := range []string{" ", "*"} {
 		c = startItemConsole(t).follow(r)
-		list := c.ctx.Dialogs.Top()
 		c.press("home", mark, filterKey)
-		if c.filter == nil && c.ctx.Dialogs.Top() == list {
+		if c.filter == nil && c.ctx.Dialogs.Top() == nil {
 			continue // the list has no filter
 		}
 		c.press("item702", "enter")
@@ -306,12 +308,6 @@ func checkReload(t *testing.T, r route) {
 
 func checkPast(t *testing.T, r route) {
 	c := startItemConsole(t).follow(r)
-	if c.ctx.Dialogs.Top() != nil {
-		runGlobalKey(c.Model, " ")
-		c.change(701)
-		require.False(t, c.playback.Frozen(), "a dialog with a list ends a view of the past")
-		return
-	}
 	runGlobalKey(c.Model, " ")
 	c.change(701, 704)
 	require.Contains(t, c.front(), "item702", "a frozen list stays")
@@ -330,6 +326,106 @@ func checkPast(t *testing.T, r route) {
 	runGlobalKey(c.Model, " ")
 	c.change(701, 704)
 	require.NotContains(t, c.follow(r).front(), "item704", "a list that opens in the past")
+}
+
+func checkCommand(t *testing.T, r route) {
+	c := startItemConsole(t).follow(r)
+	c.press(append(strings.Split(":audit", ""), "enter")...)
+	require.Equal(t, "audit", c.ctx.Screen)
+	require.Empty(t, c.answer())
+}
+
+func checkUnusableRows(t *testing.T, r route) {
+	conceal := map[string]func(*itemConsole){
+		"another screen": func(c *itemConsole) { c.ctx.Show(page.PolicyScreen) },
+		"tiny terminal":  func(c *itemConsole) { c.Update(tea.WindowSizeMsg{Width: 80, Height: 5}) },
+	}
+	if r.String() != page.QueueScreen { // the queues are part of the snapshot
+		conceal["failed reload"] = func(c *itemConsole) {
+			c.cluster.Err = errors.New("no leader")
+			c.change(701, 702, 703)
+			require.Regexp(t, "(?s)no leader.*item701", c.front(), "the rows stay below the error")
+			c.cluster.Err = nil
+		}
+		conceal["pending request"] = func(c *itemConsole) {
+			c.ctx.Open(r.link) // the command never runs
+		}
+	}
+	for name, hide := range conceal {
+		c := startItemConsole(t).follow(r)
+		keys := c.changingKeys()
+		hide(c)
+		for _, key := range keys {
+			require.NotRegexp(t, "70[123]", c.act(key), "%s, key %s", name, key)
+		}
+	}
+}
+
+func checkPages(t *testing.T, r route) {
+	start := func() *itemConsole {
+		c := startItemConsole(t)
+		c.cluster.paged = true
+		c.follow(r).press("home", " ", "n")
+		return c
+	}
+	c := start()
+	if b, _ := c.router.localKeys().Find("n"); b.Label != "next page" {
+		require.NotEqual(t, "queue dlq", r.String(), "the test detects a paged list")
+		return
+	}
+	require.Equal(t, "703", c.selected())
+	require.Contains(t, c.front(), "1 marked (1 not on this page)")
+	changes := c.act("D")
+	require.Contains(t, changes, "701")
+	require.NotContains(t, changes, "703")
+
+	c = start()
+	c.press(" ", "b")
+	require.Equal(t, []string{"701"}, c.marked())
+	c.change(699, 700, 701, 702, 703)
+	require.Contains(t, c.front(), "2 marked (2 not on this page)", "new rows have moved a marked one to the next page")
+	c.change(699, 700, 701, 702)
+	require.Contains(t, c.front(), "1 marked", "a mark on another page ends with its item")
+	c.change(699, 700, 702)
+	require.NotContains(t, c.front(), "marked")
+	require.Empty(t, c.act("D"), "the action does not pass to the cursor")
+}
+
+func checkGoneItem(t *testing.T, r route) {
+	c := startItemConsole(t).follow(r)
+	keys := c.changingKeys()
+	c.press("home")
+	c.change(702, 703)
+	c.change(703)
+	if r.String() == "queue dlq" {
+		require.Regexp(t, `(?s)message item701  gone.*cause +failed`, c.front(), "the text stays")
+	}
+	for _, key := range keys {
+		require.NotRegexp(t, "70[123]", c.act(key), "key %s", key)
+	}
+	c.change()
+	require.NotContains(t, c.front(), "item70", "the text goes with its queue")
+}
+
+func checkViewRole(t *testing.T, r route) {
+	c := startItemConsole(t)
+	c.ctx.ExportDir = t.TempDir()
+	c.cluster.base.Launched = false
+	for i := range c.cluster.base.Nodes {
+		c.cluster.base.Nodes[i].Status.CallerRole = "view"
+	}
+	c.cluster.Intercept = func(request *http.Request) error {
+		assert.Equal(t, "GET /v1/subscriptions", request.Method+" "+request.URL.Path)
+		return nil
+	}
+	c.change(701, 702, 703)
+	c.follow(r)
+	if r.link.View == "dlq" && c.ctx.Screen == page.QueueScreen {
+		require.Contains(t, c.front(), "needs the role operate")
+	}
+	_, offered := c.ctx.Listed(c.router.localKeys()).Find("w")
+	require.False(t, offered)
+	c.press("w")
 }
 
 // timeOfDay matches a time with seconds, and the date before it.

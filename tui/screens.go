@@ -3,6 +3,7 @@ package tui
 import (
 	"baton/tui/page"
 	"baton/tui/page/audit"
+	"baton/tui/page/blocks"
 	"baton/tui/page/clients"
 	"baton/tui/page/election"
 	"baton/tui/page/failovers"
@@ -14,6 +15,7 @@ import (
 	"baton/tui/page/queue"
 	"baton/tui/page/replication"
 	"baton/tui/page/topics"
+	"baton/tui/page/transactions"
 )
 
 // screens is the registry of all screens, in the order of their number keys. The first is the home
@@ -28,6 +30,10 @@ var screens = []page.Screen{
 	lesson.Screen,
 	clients.Screen,
 	topics.Screen,
+	queue.SchedulesScreen,
+	queue.SubscriptionsScreen,
+	transactions.Screen,
+	blocks.Screen,
 	audit.Screen,
 	policy.Screen,
 	manual.Screen,

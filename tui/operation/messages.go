@@ -21,7 +21,7 @@ type Messages struct {
 
 	// The remaining fields require exactly one queue. At most one of Listed, Groups and Filter may be set.
 
-	// Listed holds at most adminapi.BrowseRefsMax messages whose IDs are escaped with [escape.Text].
+	// Listed holds messages whose IDs are escaped with [escape.Text].
 	Listed []adminapi.Message
 	Groups []*dlq.Group // selects the present members of these groups
 	Filter adminapi.Filter
@@ -68,21 +68,33 @@ func (m Messages) findRefs(ctx context.Context, admin *adminapi.Client, report R
 		}
 		return refs, err
 	}
-	request := adminapi.Browse{Refs: m.listedRefs(), Limit: len(m.Listed), Body: -1}
-	for {
-		page, err := admin.Browse(ctx, m.Queues[0], request)
-		for _, found := range page.Messages {
-			if slices.ContainsFunc(m.Listed, func(listed adminapi.Message) bool {
-				return listed.Ref == found.Ref && listed.ID == escape.Text(found.ID) && listed.Timestamp == found.Timestamp
-			}) {
-				refs = append(refs, found.Ref)
+	present, err := m.Present(ctx, admin)
+	return mapped(present, func(listed adminapi.Message) string { return listed.Ref }), err
+}
+
+// Present returns the messages of m.Listed that are in the queue now.
+func (m Messages) Present(ctx context.Context, admin *adminapi.Client) (present []adminapi.Message, err error) {
+	for part := range slices.Chunk(m.Listed, adminapi.BrowseRefsMax) {
+		request := adminapi.Browse{Refs: Messages{Listed: part}.listedRefs(), Limit: len(part), Body: -1}
+		for {
+			page, err := admin.Browse(ctx, m.Queues[0], request)
+			if err != nil {
+				return nil, err
 			}
+			for _, found := range page.Messages {
+				if i := slices.IndexFunc(part, func(listed adminapi.Message) bool {
+					return listed.Ref == found.Ref && listed.ID == escape.Text(found.ID) && listed.Timestamp == found.Timestamp
+				}); i >= 0 {
+					present = append(present, part[i])
+				}
+			}
+			if page.Next == "" || page.Next == request.After {
+				break
+			}
+			request.After = page.Next
 		}
-		if err != nil || page.Next == "" || page.Next == request.After {
-			return refs, err
-		}
-		request.After = page.Next
 	}
+	return present, nil
 }
 
 func (m Messages) listedRefs() string {
@@ -111,13 +123,20 @@ func (s *scanner) Browse(ctx context.Context, queue string, b adminapi.Browse) (
 func (m Messages) origins(ctx context.Context, admin *adminapi.Client, report Report, queues []string) (names []string, err error) {
 	groups := m.Groups
 	if groups == nil {
-		from := &scanner{admin: admin, report: report, refs: m.listedRefs(), filter: m.Filter}
+		from := &scanner{admin: admin, report: report, filter: m.Filter}
+		parts := [][]adminapi.Message{nil} // no references select all messages
+		if m.Listed != nil {
+			parts = slices.Collect(slices.Chunk(m.Listed, adminapi.BrowseRefsMax))
+		}
 		for _, queue := range queues {
-			found, err := dlq.Summarize(ctx, from, queue, dlq.Filter{})
-			if err != nil {
-				return nil, err
+			for _, part := range parts {
+				from.refs = Messages{Listed: part}.listedRefs()
+				found, err := dlq.Summarize(ctx, from, queue, dlq.Filter{})
+				if err != nil {
+					return nil, err
+				}
+				groups = append(groups, found...)
 			}
-			groups = append(groups, found...)
 		}
 	}
 	for _, g := range groups {

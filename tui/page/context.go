@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/adminapi"
+	"baton/node/adminapi/sets"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -171,6 +173,29 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 		defer cancel()
 		return f(ctx)
 	}
+}
+
+// Request returns a command that calls fetch in the background with a timeout. It then passes the results to apply on the
+// Bubble Tea goroutine.
+func Request[T any](
+	c *Context, timeout time.Duration, fetch func(context.Context, Queues) (T, error), apply func(T, error) tea.Cmd,
+) tea.Cmd {
+	queues := c.Queues
+	return c.Async(timeout, func(ctx context.Context) tea.Msg {
+		result, err := fetch(ctx, queues)
+		return callbackMsg(func() tea.Cmd { return apply(result, err) })
+	})
+}
+
+// Change runs a change that is no operation in the background. It then shows the returned text or error, and calls reload.
+func (c *Context) Change(timeout time.Duration, change func(context.Context, Queues) (string, error), reload func() tea.Cmd) tea.Cmd {
+	waiting := c.Status.Info("waiting for the leader" + c.Theme.Glyphs.Ellipsis)
+	return tea.Batch(waiting, Request(c, timeout, change, func(text string, err error) tea.Cmd {
+		if sets.IsInDoubt(err) {
+			err = fmt.Errorf("the change may still take effect: %w", err) // the footer cuts off the end of the text
+		}
+		return tea.Batch(c.Status.Report(text, err), reload())
+	}))
 }
 
 // Confirm opens a confirmation dialog with a fixed text, and calls accept if the user agrees. See

@@ -12,7 +12,7 @@ type Cursor struct {
 	vacated int      // last row of the missing item
 	leader  string   // last leader that FollowLeader has found
 
-	marked map[string]bool // keys of the marked rows; each one is in keys
+	marked map[string]bool // keys of the marked rows; in a paged list, a row can be on another page
 	all    *AllMatches     // not nil if every match of a paged list is marked; marked is then empty
 }
 
@@ -23,10 +23,13 @@ const NoRow = -1
 // SetRows replaces the rows after the list has changed. Each key identifies the item of one row. The caller must
 // not modify keys afterwards. An item that leaves the list loses its mark. If no mark remains, no row is selected, so
 // that an action for the marked items cannot apply to another one.
-func (c *Cursor) SetRows(keys []string) {
+func (c *Cursor) SetRows(keys []string) { c.setPage(keys, nil) }
+
+// setPage is like [Cursor.SetRows] for one page of a list. The items with the keys in elsewhere keep their marks.
+func (c *Cursor) setPage(keys, elsewhere []string) {
 	key := c.itemKey()
 	c.keys = keys
-	if c.dropUnlistedMarks() {
+	if c.keepMarks(keys, elsewhere) {
 		c.Select("")
 		return
 	}

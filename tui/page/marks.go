@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/operation"
 	"baton/tui/style"
 )
 
@@ -44,8 +47,25 @@ func (c *Cursor) MarksNote(t style.Theme) string {
 // Unmark removes all marks.
 func (c *Cursor) Unmark() { c.marked, c.all = nil, nil }
 
-// TurnPage prepares the cursor for another page of its list. Only the mark of all matches remains.
-func (c *Cursor) TurnPage() { *c = Cursor{all: c.all} }
+// Done returns the [Done] of an action on the present targets. It calls reload if the action has changed the cluster.
+// The mark of all matches ends with its items. Until then, it covers only those that the first action has seen.
+func (c *Cursor) Done(reload func() tea.Cmd) Done {
+	all := c.all
+	return func(r operation.Result) tea.Cmd {
+		switch {
+		case all == nil || all != c.all:
+		case r.Changed && len(r.Left) == 0:
+			c.Unmark()
+			c.Select("")
+		case all.End == nil:
+			all.End = r.End
+		}
+		if !r.Changed {
+			return nil
+		}
+		return reload()
+	}
+}
 
 // Targets returns the elements of rows that an action affects: the marked ones, or else the selected one. The rows must
 // correspond to the keys of c. The caller must first handle [Cursor.AllMatches].
@@ -94,17 +114,17 @@ func (c *Cursor) toggleAllMarks(paged bool) {
 	}
 }
 
-// dropUnlistedMarks removes the marks of the items that have no row. It reports whether it has removed the last mark.
-func (c *Cursor) dropUnlistedMarks() bool {
+// keepMarks removes the marks of the items that are in none of the lists. It reports whether it has removed the last mark.
+func (c *Cursor) keepMarks(lists ...[]string) bool {
 	if len(c.marked) == 0 {
 		return false
 	}
-	listed := slices.DeleteFunc(slices.Clone(c.keys), func(key string) bool { return !c.marked[key] })
-	if len(listed) < len(c.marked) {
-		clear(c.marked)
-		for _, key := range listed {
-			c.marked[key] = true
+	kept := make(map[string]bool, len(c.marked))
+	for _, key := range slices.Concat(lists...) {
+		if c.marked[key] {
+			kept[key] = true
 		}
 	}
-	return len(listed) == 0
+	c.marked = kept
+	return len(kept) == 0
 }

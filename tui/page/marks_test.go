@@ -9,17 +9,18 @@ import (
 
 	"baton/tui/data"
 	"baton/tui/keymap"
+	"baton/tui/operation"
 )
 
 // A testList is a list with the action D, which records its targets.
 type testList struct {
-	List
+	RowActions
 	ctx     *Context
 	deleted []string // one element for each action; "*" stands for all matches
 }
 
 func newTestList(keys string) *testList {
-	l := &testList{ctx: &Context{Live: &data.Snapshot{}}}
+	l := &testList{ctx: &Context{Frame: Frame{W: 80, H: 21}, Live: &data.Snapshot{}}}
 	remove := func() tea.Cmd {
 		targets := strings.Join(l.Cursor.TargetKeys(), "")
 		if l.Cursor.AllMatches() != nil {
@@ -28,7 +29,7 @@ func newTestList(keys string) *testList {
 		l.deleted = append(l.deleted, targets)
 		return nil
 	}
-	l.List = List{Cursor: &Cursor{}, Noun: "row", Actions: keymap.Map{{Keys: []string{"D"}, Mutates: true, Run: remove}}}
+	l.RowActions = RowActions{Cursor: &Cursor{}, Noun: "row", Actions: keymap.Map{{Keys: []string{"D"}, Mutates: true, Run: remove}}}
 	return l.show(keys)
 }
 
@@ -48,7 +49,7 @@ func (l *testList) press(keys string) []string {
 		if typ, ok := special[r]; ok {
 			key = tea.KeyMsg{Type: typ}
 		}
-		b, isBound := l.ctx.KeysOf(l.List).Find(key.String())
+		b, isBound := l.ctx.KeysOf(l.RowActions).Find(key.String())
 		switch top := l.ctx.Dialogs.Top(); {
 		case top != nil:
 			top.HandleKey(&l.ctx.Dialogs, key)
@@ -108,7 +109,6 @@ func TestActionNeverPassesToAnotherRow(t *testing.T) {
 
 func TestOnlyAPagedListMarksUnlistedMatches(t *testing.T) {
 	l := newTestList("ab")
-	l.Hidden = func() bool { return false }
 	require.Equal(t, []string{"ab"}, l.press("*D"))
 	require.Equal(t, []string{"ab"}, l.show("abc").press("D"))
 
@@ -116,18 +116,16 @@ func TestOnlyAPagedListMarksUnlistedMatches(t *testing.T) {
 	l.Paged = true
 	require.Equal(t, []string{"*", "*"}, l.press("  *D D"))
 	require.True(t, l.Cursor.IsMarked(0))
-	l.Cursor.TurnPage()
+	*l.Cursor = Cursor{all: l.Cursor.all} // as on another page
 	require.Equal(t, []string{"*"}, l.show("").press("D"))
 	require.Equal(t, "every matching row", l.targets())
 	require.Equal(t, []string{"c", "c", "c"}, l.show("cd").press("*D*!D* *D"))
-	l.press(" ")
-	l.Cursor.TurnPage()
-	require.Equal(t, []string{"d"}, l.show("dc").press("D"))
 }
 
 func TestRefusedListHasNoActions(t *testing.T) {
 	for name, refuse := range map[string]func(*testList){
-		"hidden":    func(l *testList) { l.Hidden = func() bool { return true } },
+		"hidden":    func(l *testList) { l.Refusal = func() string { return "hidden" } },
+		"tiny":      func(l *testList) { l.ctx.H = 3 },
 		"read-only": func(l *testList) { l.ctx.ReadOnly = "read only" },
 		"disabled":  func(l *testList) { l.Actions[0].Disabled = "no role" },
 		"past":      func(l *testList) { l.ctx.Past = "frozen" },
@@ -138,4 +136,23 @@ func TestRefusedListHasNoActions(t *testing.T) {
 		require.Equal(t, name == "past", l.Cursor.HasMarks(), name)
 		require.Empty(t, l.press("xD"), name)
 	}
+}
+
+func TestAllMatchesKeepTheBoundOfTheFirstAction(t *testing.T) {
+	l := newTestList("a")
+	l.Paged = true
+	done := func() Done { return l.Cursor.Done(func() tea.Cmd { return nil }) }
+	l.press("*")
+	first := []string{"first"}
+	done()(operation.Result{End: first})
+	done()(operation.Result{End: []string{"second"}, Changed: true, Left: []string{"some messages"}})
+	require.Equal(t, &AllMatches{End: first}, l.Cursor.AllMatches())
+
+	earlier := done()
+	l.press("**")
+	earlier(operation.Result{Changed: true})
+	require.NotNil(t, l.Cursor.AllMatches(), "these marks belong to no action")
+	done()(operation.Result{Changed: true})
+	require.False(t, l.Cursor.HasMarks())
+	require.Empty(t, l.press("D"), "a repeated key must not delete the selected message")
 }

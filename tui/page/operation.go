@@ -207,9 +207,9 @@ func (c *Context) RenderOperation(maxRows int) []string {
 			box.Title, box.Alarm = t.Paint(style.Warn, "incomplete"), style.Warn
 		}
 		box.Footer = t.Paint(style.Dim, "esc close")
-		lines = append(wrapText(t, style.Text, o.Summary, w), wrapText(t, style.Strong, o.remainder, w)...)
+		lines = append(WrapText(t, style.Text, o.Summary, w), WrapText(t, style.Strong, o.remainder, w)...)
 		for _, text := range o.Left {
-			lines = append(lines, wrapText(t, style.Text, text, w)...)
+			lines = append(lines, WrapText(t, style.Text, text, w)...)
 		}
 		if o.Saved.Path != "" && c.ReadOnly == "" && c.Screen == QueueScreen {
 			box.Footer = t.Paint(style.Dim, LoadKey+" load again  esc close")
@@ -221,8 +221,8 @@ func (c *Context) RenderOperation(maxRows int) []string {
 	return box.Render(t, lines, c.W, min(len(lines)+2, maxRows))
 }
 
-// wrapText sanitizes text and draws it in lines of w cells. It also breaks a word that is too long, such as a path.
-func wrapText(t style.Theme, role style.Role, text string, w int) (lines []string) {
+// WrapText sanitizes text and draws it in lines of w cells. It also breaks a word that is too long, such as a path.
+func WrapText(t style.Theme, role style.Role, text string, w int) (lines []string) {
 	for _, wrapped := range textfmt.Wrap(component.Clean(text), w) {
 		for _, line := range component.Break(wrapped, w) {
 			lines = append(lines, t.Paint(role, line))

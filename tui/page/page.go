@@ -36,6 +36,8 @@ type Screen struct {
 	New        func(*Context) Page
 	// DemoOnly omits the screen from the tab bar, the help and the command palette of an attached console.
 	DemoOnly bool
+	// Transient makes a [ListScreen] return to its default view while it is hidden.
+	Transient bool
 	// ShowFirst, if not nil, reports whether the console should start on this screen. It is ignored
 	// once a screen has been selected.
 	ShowFirst func(*data.Snapshot) bool
@@ -93,13 +95,14 @@ const (
 	LessonScreen    = "lesson"
 	TopicsScreen    = "topics"
 	PolicyScreen    = "policy"
+
+	BlocksScreen       = "blocks"
+	SchedulesScreen    = "schedules"
+	TransactionsScreen = "transactions"
 )
 
 // PolicyKey opens the policy of the selected queue.
 const PolicyKey = "c"
-
-// BlockView is the view of the clients screen that lists the active blocks. Its items are block IDs.
-const BlockView = "block"
 
 // NodeLink returns a link to the logs and details of a node, or the zero Link if id is empty.
 func NodeLink(id string) Link {

@@ -38,8 +38,7 @@ func (c *Context) ProblemLink(p *health.Problem) Link {
 	case p.Object == health.OnQueue, p.Kind == health.QueueAlarm:
 		l.Screen = QueueScreen
 	case p.Kind == health.ClientsBlocked:
-		l.Screen = ClientsScreen
-		l.View = BlockView
+		l.Screen = BlocksScreen
 		l.Item = strconv.FormatUint(p.Block, 10)
 	case p.Object == health.OnClient:
 		l.Screen = ClientsScreen
@@ -47,8 +46,7 @@ func (c *Context) ProblemLink(p *health.Problem) Link {
 	case p.Object == health.OnTopic:
 		l.Screen = TopicsScreen
 	case p.Object == health.OnTransaction:
-		l.Screen = QueueScreen
-		l.View = "transaction"
+		l.Screen = TransactionsScreen
 	case p.Object == health.OnNode:
 		l.Screen = LogsScreen
 		l.Details = true

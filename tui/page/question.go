@@ -106,7 +106,7 @@ func (d *previewDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 func (d *previewDialog) View(a dialog.Area) []string {
 	t := a.Theme
 	if d.err != nil {
-		return a.Render(a.Box(d.title, "esc close"), wrapText(t, style.Warn, "Nothing was changed. "+d.err.Error(), a.Inner()))
+		return a.Render(a.Box(d.title, "esc close"), WrapText(t, style.Warn, "Nothing was changed. "+d.err.Error(), a.Inner()))
 	}
 	return a.Render(a.Box(d.title, "esc cancel"), []string{"counting" + t.Glyphs.Ellipsis + " " + d.describe("")})
 }

@@ -2,29 +2,21 @@
 package audit
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
-
-	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/adminapi"
 	"baton/tui/component"
-	"baton/tui/data"
 	"baton/tui/dialog"
-	"baton/tui/keymap"
 	"baton/tui/page"
+	"baton/tui/style"
 )
 
-// Screen is the registry entry of this screen.
-var Screen = page.Screen{
-	Name:  "audit",
-	Help:  "audit log of all nodes, as in :audit",
-	Nouns: []string{"audit-log"},
-	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
-}
+// Screen is the registry entry of this screen. The item of a link is a filter.
+var Screen = page.ListScreen(page.Screen{Name: "audit", Help: "audit log of all nodes, as in :audit", Nouns: []string{"audit-log"}}, open)
 
 var explanation = dialog.Explanation{
 	Title: "audit log",
@@ -32,122 +24,84 @@ var explanation = dialog.Explanation{
 		"Each node records the requests that it has served, and returns the newest 1,000 of operators and of clients.",
 }
 
-const (
-	refreshInterval = 5 * time.Second // minimum time between automatic reloads
-	requestTimeout  = 10 * time.Second
-)
-
-type model struct {
-	ctx    *page.Context
-	filter string
-
-	all    []adminapi.AuditEntry // newest first; the texts are not escaped
-	rows   []adminapi.AuditEntry // the entries that match the filter
-	unread []string              // see data.AuditLog
-	err    error
-	loaded bool // a result has arrived
-	reload page.Reload
-	cursor page.Cursor
+// An entry is a row of the list. Only its text is sanitized.
+type entry struct {
+	adminapi.AuditEntry
+	key  string
+	text string // what the filter searches
 }
 
-// logMsg is the result of a request for the audit log.
-type logMsg struct {
-	log data.AuditLog
-	err error
-}
-
-// Init implements [tea.Model].
-func (m *model) Init() tea.Cmd { return nil }
-
-// Update implements [tea.Model].
-func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	switch msg := msg.(type) {
-	case page.OpenMsg:
-		m.filter = msg.Item
-		m.cursor = page.Cursor{}
-		m.cursor.SetRows(m.filterRows())
-		return m, m.load()
-	case page.SnapshotMsg:
-		if m.ctx.Screen == Screen.Name && m.reload.Due(m.ctx.Live.At) {
-			return m, m.load()
-		}
-	case page.MoveMsg:
-		m.cursor.Move(msg, len(m.rows), m.ctx.H/2)
-	case page.FindMsg:
-		m.cursor.Find(msg)
-	case page.FilterMsg:
-		m.filter = string(msg)
-		m.cursor.SetFilteredRows(m.filterRows())
-	case logMsg:
-		m.applyLog(msg)
-	}
-	return m, nil
-}
-
-// refusal returns why the console cannot read the audit log, or "". The nodes would audit each denied request.
-func (m *model) refusal() string {
-	return cmp.Or(keymap.Unless(m.ctx.Queues != nil, "this console cannot read the audit log"), m.ctx.Live.MissingRole("operate"))
-}
-
-// load requests the audit log, unless the screen shows the past.
-func (m *model) load() tea.Cmd {
-	if m.refusal() != "" || m.ctx.Past != "" || m.reload.Pending() {
-		return nil
-	}
-	queues := m.ctx.Queues
-	m.reload.Begin(m.ctx.Live.At)
-	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
-		log, err := queues.Audit(ctx)
-		slices.Reverse(log.Entries)
-		return logMsg{log, err}
+func open(ctx *page.Context, link page.Link) *page.List[entry] {
+	l := page.NewList(ctx, page.ListSpec[entry]{
+		Title:       "audit log",
+		Noun:        "entry",
+		Explanation: explanation,
+		Refusal:     func() string { return ctx.Live.MissingRole("operate") },
+		Interval:    5 * time.Second,
+		Timeout:     10 * time.Second,
+		Fetch:       fetch,
+		Key:         func(e entry) string { return e.key },
+		Texts:       func(e entry) []string { return []string{e.text} },
+		Table:       func(list []entry, w int) component.Table { return table(ctx.Frame, list, w) },
+		Copy:        func(e entry) string { return e.describe(e.At.In(ctx.Snap.At.Location()).Format(time.DateTime)) },
+		Details: func(e entry, w int) []string {
+			return page.WrapText(ctx.Theme, style.Text, e.describe(component.FormatMillis(ctx.Snap.At, e.At)), w)
+		},
 	})
+	l.SetFilter(link.Item)
+	return l
 }
 
-// applyLog shows the result of a request. After an error, it keeps the previous entries.
-func (m *model) applyLog(msg logMsg) {
-	if m.ctx.Past != "" {
-		m.reload.Discard()
-		return
+func fetch(ctx context.Context, q page.Query[entry]) (result page.Fetched[entry], err error) {
+	log, err := q.Queues.Audit(ctx)
+	for _, e := range slices.Backward(log.Entries) {
+		text := component.Clean(e.SearchText())
+		result.Rows = append(result.Rows, entry{e, fmt.Sprint(e.At.UnixNano(), " ", text), text})
 	}
-	m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
-	m.loaded = true
-	m.err = msg.err
-	if msg.err != nil {
-		return
+	if len(log.Unread) > 0 {
+		result.Warning = "Entries are missing from " + strings.Join(log.Unread, "; ")
 	}
-	m.all = msg.log.Entries
-	m.unread = msg.log.Unread
-	m.cursor.SetRows(m.filterRows())
+	return result, err
 }
 
-// filterRows sets m.rows, and returns their keys.
-func (m *model) filterRows() []string {
-	pattern := component.NewPattern(m.filter)
-	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(e adminapi.AuditEntry) bool {
-		return m.filter != "" && !pattern.Match(component.Clean(e.SearchText()))
-	})
-	return page.Keys(m.rows, func(e adminapi.AuditEntry) string { return fmt.Sprint(e.At.UnixNano(), " ", e.SearchText()) })
-}
-
-// KeyMap implements [page.Page].
-func (m *model) KeyMap() keymap.Map {
-	return keymap.Map{{
-		Keys:     []string{"r"},
-		Label:    "refresh",
-		Help:     "reload the list",
-		Run:      m.load,
-		Disabled: cmp.Or(m.refusal(), m.ctx.Past),
+func table(f page.Frame, list []entry, w int) component.Table {
+	t := component.Table{Columns: []component.Column{
+		{Title: "TIME", Width: 8},
+		{Title: "NODE", Width: max(4, w/16), Distinct: component.CutMiddle},
+		{Title: "USER", Width: max(9, w/10), Distinct: component.CutMiddle},
+		{Title: "ACTION", Width: max(13, w/8)},
+		{Title: "DETAILS", Distinct: component.Cut},
+		{Title: "MESSAGES", Width: 8, Right: true},
+		{Title: "OUTCOME", Width: max(7, w/10)},
 	}}
-}
-
-// State implements [page.Page].
-func (m *model) State() page.State {
-	return page.State{Title: "audit", Explanation: explanation, Filterable: true, Filter: m.filter, Selection: m.selectedText}
-}
-
-func (m *model) selectedText() (description, text string) {
-	if e, ok := page.Selected(&m.cursor, m.rows); ok && m.placeholder() == "" {
-		text = describe(e, e.At.In(m.ctx.Snap.At.Location()).Format(time.DateTime))
+	for _, e := range list {
+		at := component.FormatTime(f.Snap.At, e.At)
+		t.Columns[0].Width = max(t.Columns[0].Width, len(at))
+		outcome := component.Clean(e.Outcome)
+		if e.Outcome != adminapi.OutcomeDone {
+			outcome = f.Theme.Paint(style.Warn, outcome)
+		}
+		cells := []string{at}
+		for _, text := range []string{e.Node, e.User, e.Action, e.DisplayDetails(), e.MessagesText()} {
+			cells = append(cells, component.Clean(text))
+		}
+		t.Rows = append(t.Rows, append(cells, outcome))
 	}
-	return "the audit entry", text
+	const nodeColumn, minWidthWithNode = 1, 100
+	if w < minWidthWithNode { // the details name the node
+		t.Columns = slices.Delete(t.Columns, nodeColumn, nodeColumn+1)
+		for i, cells := range t.Rows {
+			t.Rows[i] = slices.Delete(cells, nodeColumn, nodeColumn+1)
+		}
+	}
+	return t
+}
+
+// describe returns all fields of the entry on one line, after its formatted time.
+func (e entry) describe(at string) string {
+	text := fmt.Sprintf("%s on %s, %s from %s: %s", at, e.Node, e.User, e.Remote, strings.TrimSpace(e.Action+" "+e.DisplayDetails()))
+	if e.Messages != nil {
+		text += "; messages: " + e.MessagesText()
+	}
+	return component.Clean(text + "; outcome: " + e.Outcome)
 }

@@ -13,11 +13,11 @@ import (
 
 func TestNarrowTableKeepsCommonWordsWhole(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 24)
-	entry := adminapi.AuditEntry{
+	e := adminapi.AuditEntry{
 		At: d.Context.Snap.At, Node: "n1", User: "anonymous", Action: "delete queues", Details: "pattern=session.>",
 	}
-	m := &model{ctx: d.Context, rows: []adminapi.AuditEntry{entry}}
-	require.Regexp(t, `anonymous +delete queues +pattern=session\.> `, m.renderTable(78, 2)[1])
+	lines := table(d.Context.Frame, []entry{{AuditEntry: e}}, 78).Render(d.Context.Theme, 78, 2)
+	require.Regexp(t, `anonymous +delete queues +pattern=session\.> `, lines[1])
 }
 
 func TestAuditLog(t *testing.T) {
@@ -27,7 +27,7 @@ func TestAuditLog(t *testing.T) {
 	d.Send(page.OpenMsg{}, page.Down).Golden("audit")
 
 	d.Send(page.FilterMsg("PURGE"))
-	require.Contains(t, d.View(), "messages: 3000")
+	require.Regexp(t, `messages:[\s│]+3000`, d.View())
 	require.NotContains(t, d.View(), "pause")
 
 	queues.Err = errors.New("no node has returned its audit log")

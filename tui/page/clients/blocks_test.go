@@ -22,22 +22,14 @@ func TestQuestionNamesTheScopeOfABlock(t *testing.T) {
 		`all clients from host 10.0.0.1 with login "app", no name and no client ID. That scope has 2 connections. 1 other connection`)
 }
 
-func TestBlocksAreShownAndLifted(t *testing.T) {
+func TestClientsPointToTheBlocks(t *testing.T) {
 	d, c := startCluster(t, 80, 24)
-	c.Blocked = []adminapi.Block{
-		{ID: 1, Remote: "10.0.0.1:1", Login: "app", RemainingMS: 299_000, Refused: 1200},
-		{ID: 2, Remote: "10.0.0.1:2", ClientID: "shop-1", RemainingMS: 500},
-		{ID: 3, Remote: "10.0.0.1:3", ClientID: "shop-2", RemainingMS: 86_400_000},
-	}
-	require.Contains(t, d.Send("r").View(), "! 3 blocks (press b): all clients from host 10.0.0.1")
-	d.Send(page.OpenMsg{View: page.BlockView}).Golden("blocks")
-	d.Send("u", "n", "u", "y", page.FilterMsg("shop"), "*", "u", "y")
-	require.Equal(t, []string{"unblock 1", "unblock 2", "unblock 3"}, c.Calls)
+	c.Blocked = []adminapi.Block{{ID: 1, Remote: "10.0.0.1:1", Login: "app"}, {ID: 2, ClientID: "shop"}}
+	require.Contains(t, d.Send("r").View(), "! 2 blocks (press b): all clients from host 10.0.0.1")
 }
 
-func TestClientsAreListedIfTheBlocksFail(t *testing.T) {
-	d, _ := startCluster(t, 80, 24)
-	result := listMsg{list: leakingClients(), blocksErr: adminapi.ErrDenied}
-	require.Contains(t, d.Send(result).View(), "billing")
-	require.Contains(t, d.Send(page.OpenMsg{View: page.BlockView}, result).View(), "cannot list blocks")
+func TestClientsAreListedIfTheBlocksAreNot(t *testing.T) {
+	d, c := startCluster(t, 80, 24, leakingClients()...)
+	c.Err = adminapi.ErrDenied
+	require.Regexp(t, `(?s)cannot list blocks.*billing`, d.Send("r").View())
 }

@@ -70,7 +70,9 @@ func TestOldListShowsItsAge(t *testing.T) {
 func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
 	d, queues := start(t, 80, 24)
 	d.Send(page.OpenMsg{Item: "billing-2"})
-	d.Send(listMsg{list: []adminapi.Connection{{ID: 7, Remote: "10.0.0.1:1", Name: "bystander"}}})
+	d.Context.Queues = &cluster{list: []adminapi.Connection{{ID: 7, Remote: "10.0.0.1:1", Name: "bystander"}}}
+	d.Send("r")
+	d.Context.Queues = queues
 	require.Contains(t, d.View(), "no client is selected")
 	d.Send(page.Down, "d", "enter")
 	require.Contains(t, d.View(), "already ended, and may reconnect: 1 connection (bystander 10.0.0.1:1)")
@@ -78,14 +80,13 @@ func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
 }
 
 func TestSimilarClientsHaveDifferentRows(t *testing.T) {
-	d, _ := start(t, 80, 24)
 	const prefix = "billing-service-production-worker-"
-	d.Send(listMsg{list: []adminapi.Connection{
+	d, _ := startCluster(t, 80, 24, []adminapi.Connection{
 		{ID: 1, Remote: "10.0.0.1:1", Name: prefix + "a"},
 		{ID: 2, Remote: "10.0.0.1:2", Name: prefix + "b"},
 		{ID: 3, Remote: "10.0.0.1:3", Name: "shop"},
 		{ID: 4, Remote: "10.0.0.1:4", Name: "shop"},
-	}})
+	}...)
 	require.Regexp(t, `(?s)worker-a .*worker-b .*shop 10.0.0.1:3 .*shop 10.0.0.1:4 `, d.View())
 	require.Contains(t, d.Send(page.Bottom, "d").View(), "disconnect shop 10.0.0.1:4")
 }

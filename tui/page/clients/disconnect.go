@@ -12,19 +12,18 @@ import (
 	"baton/node/adminapi/sets"
 	"baton/tui/dialog"
 	"baton/tui/operation"
-	"baton/tui/page"
 )
 
 // promptDisconnect asks how long to block reconnects, and then closes the connections of the marked or selected rows.
-// Several connections need a confirmation as well.
+// For one connection, the prompt is the question. For several, the question follows.
 func (m *model) promptDisconnect() tea.Cmd {
-	rows := page.Targets(&m.cursor, m.rows)
+	rows := m.Targets()
 	targets := make([]adminapi.Connection, 0, len(rows))
 	for _, r := range rows {
 		targets = append(targets, r.connections()...)
 	}
 	everyone := m.everyone
-	reload := func(operation.Result) tea.Cmd { return m.loadClients() }
+	reload := func(operation.Result) tea.Cmd { return m.Reload() }
 	submit := func(text string) tea.Cmd {
 		blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
 		if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
@@ -37,13 +36,18 @@ func (m *model) promptDisconnect() tea.Cmd {
 		}
 		return m.ctx.ConfirmPlan(plan, reload)
 	}
-	plan := operation.Disconnect(targets, everyone, 0)
-	return m.ctx.OpenDialog(&dialog.Prompt{
-		Title: plan.Title,
-		Input: dialog.NewInput("", 16),
-		Text: strings.Join(plan.Text, "\n") + " To block reconnects, enter a duration such as 30s. Leave empty to allow them.\n" +
-			sets.DescribeBlock(targets, everyone),
-		Command:  m.ctx.CommandLine(plan.Command),
+	const blockHint = "To block reconnects, enter a duration such as 30s. Leave empty to allow them."
+	prompt := &dialog.Prompt{
+		Title:    "block reconnects",
+		Input:    dialog.NewInput("", 16),
+		Text:     blockHint + " A question with the connections follows.",
 		OnSubmit: submit,
-	})
+	}
+	if len(targets) == 1 {
+		plan := operation.Disconnect(targets, everyone, 0)
+		prompt.Title = plan.Title
+		prompt.Text = strings.Join(plan.Text, "\n") + " " + blockHint + "\n" + sets.DescribeBlock(targets, everyone)
+		prompt.Command = m.ctx.CommandLine(plan.Command)
+	}
+	return m.ctx.OpenDialog(prompt)
 }

@@ -16,13 +16,13 @@ type client struct {
 	fields []string // texts that the filter searches
 }
 
-func newClient(c *adminapi.Connection) client {
+func newClient(c *adminapi.Connection) *client {
 	risks := c.RiskCodes()
 	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Remote, c.Protocol}, risks, c.Activity.SendsTo)
 	for _, consumer := range c.Consumers {
 		fields = append(fields, consumer.Destination)
 	}
-	return client{Connection: c, key: connectionKey(*c), risks: risks, fields: fields}
+	return &client{Connection: c, key: connectionKey(*c), risks: risks, fields: fields}
 }
 
 // A row is one client, or the clients of a group that match the filter. Its figures are totals.

@@ -3,19 +3,17 @@ package clients
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
-	"baton/tui/style"
-	"baton/tui/tuitest"
 )
 
 // cluster is a leader with the given connections.
@@ -67,10 +65,10 @@ func TestGroupOpensAndCloses(t *testing.T) {
 
 func TestGroupDisconnectsOnlyItsListedConnections(t *testing.T) {
 	d, c := startCluster(t, 80, 24, leakingClients()...)
-	require.Contains(t, d.Send("o", page.FilterMsg("leak"), "d").View(), "disconnect 2 connections of login shop")
+	require.Contains(t, d.Send("o", page.FilterMsg("leak"), "d", "enter").View(), "disconnect 2 connections of login shop")
 	c.list = append(c.list, adminapi.Connection{ID: 6, Remote: "10.0.0.2:6", Login: "shop", Name: "leak"})
-	d.Context.Live.At = d.Context.Live.At.Add(refreshInterval)
-	d.Send(page.SnapshotMsg{}, "enter", "y")
+	d.Context.Live.At = d.Context.Live.At.Add(time.Minute)
+	d.Send(page.SnapshotMsg{}, "y")
 	require.Equal(t, []string{"disconnect 3 for 0s", "disconnect 4 for 0s"}, c.Calls)
 }
 
@@ -106,36 +104,4 @@ func TestSort(t *testing.T) {
 func arrows(d *pagetest.Driver) *strings.Replacer {
 	glyphs := d.Context.Theme.Glyphs
 	return strings.NewReplacer("▼", glyphs.Falling, "▲", glyphs.Rising)
-}
-
-// BenchmarkKey measures one input and the next frame, with 10,000 clients.
-func BenchmarkKey(b *testing.B) {
-	list := make([]adminapi.Connection, 10_000)
-	for i := range list {
-		list[i] = adminapi.Connection{
-			ID:       uint64(i + 1),
-			Remote:   fmt.Sprintf("10.0.0.%d:%d", i%200, i),
-			ClientID: fmt.Sprint("worker-", i),
-			Login:    fmt.Sprint("app", i%3),
-			Unacked:  i * 7919 % 1000,
-		}
-	}
-	for name, input := range map[string]func(*model){
-		"move":   func(m *model) { m.Update(page.FindMsg(1)) },
-		"sort":   func(m *model) { m.Update(page.SortMsg{}) },
-		"group":  func(m *model) { m.regroup() },
-		"filter": func(m *model) { m.Update(page.FilterMsg("app[12]")) },
-		"reload": func(m *model) { m.Update(listMsg{list: list}) },
-	} {
-		b.Run(name, func(b *testing.B) {
-			snap := tuitest.MustState("healthy")
-			frame := page.Frame{Snap: snap, Theme: style.New(style.Plain, false, false), W: 140, H: 37}
-			m := &model{ctx: &page.Context{Frame: frame, Live: snap, Queues: &pagetest.Queues{}}}
-			m.Update(listMsg{list: list})
-			for b.Loop() {
-				input(m)
-				m.View()
-			}
-		})
-	}
 }

@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,66 +9,24 @@ import (
 	"baton/node/adminapi"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
-	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
 
 // View implements [tea.Model].
 func (m *model) View() string {
-	t := m.ctx.Theme
-	w, h := m.ctx.W, m.ctx.H
-	marks := m.cursor.MarksNote(t)
-	box := component.Box{Title: m.titleText(t, w-component.Width(marks)) + marks, Focus: true}
-	banner := m.blocksBanner(t, w-4)
-	if text := m.placeholder(); text != "" {
-		lines := slices.Concat(banner, []string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6))
-		return page.JoinLines(box.Render(t, lines, w, h))
+	box := m.Box(m.ctx.W)
+	if len(m.Rows()) > 0 {
+		box.Right = m.countText(m.ctx.Theme)
 	}
-
-	box.Right = m.countText(t)
-	if age := m.reload.AgeNote(t, m.ctx.Snap.At); age != "" {
-		box.Title += "  " + age
-	}
-
-	const borderRows, headerRows = 2, 1
-	if m.view == page.BlockView {
-		return page.JoinLines(box.Render(t, m.renderBlocks(t, box.Inner(w), h-borderRows), w, h))
-	}
-	details := m.renderDetails(t, w-4)
-	// The details shorten the table, but it keeps at least a quarter of the screen.
-	maxTableRows := max(headerRows+1, h/4, h-borderRows-len(banner)-len(details))
-	tableRows := min(headerRows+len(m.rows), maxTableRows)
-	table := m.renderTable(t, box.Inner(w), tableRows)
-	return page.JoinLines(box.Render(t, slices.Concat(banner, table, details), w, h))
-}
-
-// titleText names the kind of clients, their queue and the filter, for a pane of w cells.
-func (m *model) titleText(t style.Theme, w int) string {
-	title := t.Paint(style.Strong, "clients")
-	if m.view == consumerView || m.view == producerView || m.view == page.BlockView {
-		title = t.Paint(style.Strong, m.view+"s")
-	}
-	if m.queue != "" {
-		title += t.Paint(style.Dim, " of ") + component.Cut(data.QueueLabel(m.queue), w/2, t.Glyphs.Ellipsis)
-	}
-	switch {
-	case m.group != nil:
-		title += t.Paint(style.Dim, " of "+string(m.grouping)+" ") + component.Cut(m.group.name, w/3, t.Glyphs.Ellipsis)
-	case m.grouping != ungrouped:
-		title += t.Paint(style.Dim, " by ") + string(m.grouping)
-	}
-	if m.filter != "" {
-		title += t.Paint(style.Accent, "  /"+m.filter)
-	}
-	return title
+	return page.JoinLines(m.Render(box, m.ctx.W, m.ctx.H))
 }
 
 // countText states how many clients are listed, and how many have risky settings.
 func (m *model) countText(t style.Theme) string {
-	text := component.Grouped(uint64(m.listed+len(m.blockRows))) + " listed"
+	text := component.Grouped(uint64(m.listed)) + " listed"
 	if m.rowGrouping() != ungrouped {
-		text = component.Grouped(uint64(m.listed)) + " in " + textfmt.Count(len(m.rows), "group")
+		text = component.Grouped(uint64(m.listed)) + " in " + textfmt.Count(len(m.Rows()), "group")
 	}
 	if m.risky > 0 {
 		text += t.Paint(style.Warn, ", "+component.Grouped(uint64(m.risky))+" with risky settings")
@@ -77,50 +34,12 @@ func (m *model) countText(t style.Theme) string {
 	return text
 }
 
-// placeholder returns the text that replaces an empty table, or "" if there are rows.
-func (m *model) placeholder() string {
-	glyphs := m.ctx.Theme.Glyphs
-	switch {
-	case m.ctx.Live.Playback != nil:
-		return "A recording has no client list. Press 5 to see the impact of each failover on the clients."
-	case m.ctx.Queues == nil:
-		return "this console cannot list clients"
-	case m.reload.Hidden(m.ctx) != "":
-		return m.reload.Hidden(m.ctx)
-	case m.err != nil:
-		return glyphs.Down + " " + component.Clean(m.err.Error())
-	case !m.loaded:
-		return "loading" + glyphs.Ellipsis
-	case m.view == page.BlockView && len(m.blockRows) > 0:
-		return ""
-	case m.view == page.BlockView && len(m.blocks) > 0:
-		return "no matching blocks"
-	case m.view == page.BlockView:
-		return cmp.Or(m.blocksProblem(), "no client is blocked")
-	case len(m.all) == 0:
-		return "no clients"
-	case len(m.rows) == 0:
-		return "no matching clients"
+func (m *model) table(rows []*row, w int) component.Table {
+	table := component.Table{Columns: m.columns(m.ctx.Theme, w)}
+	for _, r := range rows {
+		table.Rows = append(table.Rows, m.tableRow(m.ctx.Theme, r))
 	}
-	return ""
-}
-
-// renderTable draws the header and the visible rows in w by h cells.
-func (m *model) renderTable(t style.Theme, w, h int) []string {
-	visibleRows := h - 1 // without the header
-	first := component.Scroll(m.cursor.Position(), visibleRows, len(m.rows))
-	end := min(first+visibleRows, len(m.rows))
-	table := component.Table{
-		Columns: m.columns(t, w),
-		Cursor:  m.cursor.At - first,
-		Marked:  m.cursor.MarkedFrom(first),
-		Focus:   true,
-		Dim:     m.reload.Overdue(m.ctx.Snap.At),
-	}
-	for _, r := range m.rows[first:end] {
-		table.Rows = append(table.Rows, m.tableRow(t, r))
-	}
-	return table.Render(t, w, h)
+	return table
 }
 
 // columns returns the columns of a table of w cells. The title of the sort column shows the direction.
@@ -215,12 +134,9 @@ func subscriptionsCell(c adminapi.Connection) string {
 	return first
 }
 
-// renderDetails describes the selected client, its destinations and its risks, or the selected group.
-func (m *model) renderDetails(t style.Theme, w int) []string {
-	r, ok := page.Selected(&m.cursor, m.rows)
-	if !ok {
-		return []string{"", t.Paint(style.Dim, "  no client is selected")}
-	}
+// details describes a client with its destinations and its risks, or a group.
+func (m *model) details(r *row, w int) []string {
+	t := m.ctx.Theme
 	if m.rowGrouping() != ungrouped {
 		return groupLines(t, r, w)
 	}
@@ -234,33 +150,33 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 	return slices.Concat(facts, consumerLines(t, c, w, consumerRows), risks)
 }
 
-// groupLines describes a group and names its first members, below a blank line.
+// groupLines describes a group and names its first members.
 func groupLines(t style.Theme, r *row, w int) []string {
 	const maxMembers = 3
-	lines := []string{"", fmt.Sprintf("  %s with %s; %d never sent or received a message",
+	lines := []string{fmt.Sprintf("%s with %s; %d never sent or received a message",
 		textfmt.Count(len(r.members), "connection"), textfmt.Count(r.subscriptions, "subscription"), r.idle)}
 	for _, c := range r.members[:min(len(r.members), maxMembers)] {
-		lines = append(lines, component.Cut("  "+t.Glyphs.Dot+" "+nameAndAddress(*c.Connection), w, t.Glyphs.Ellipsis))
+		lines = append(lines, component.Cut(t.Glyphs.Dot+" "+nameAndAddress(*c.Connection), w, t.Glyphs.Ellipsis))
 	}
 	if more := len(r.members) - maxMembers; more > 0 {
-		lines = append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, more)))
+		lines = append(lines, t.Paint(style.Dim, fmt.Sprintf("%s and %d more", t.Glyphs.Ellipsis, more)))
 	}
 	if r.troubled > 0 {
-		lines = append(lines, t.Paint(style.Warn, "  ! problems: "+textfmt.Count(r.troubled, "connection")))
+		lines = append(lines, t.Paint(style.Warn, "! problems: "+textfmt.Count(r.troubled, "connection")))
 	}
 	if len(r.risks) > 0 {
-		lines = append(lines, component.WrapHanging(t.Paint(style.Warn, "  ! risks: "), strings.Join(r.risks, ", "), w)...)
+		lines = append(lines, component.WrapHanging(t.Paint(style.Warn, "! risks: "), strings.Join(r.risks, ", "), w)...)
 	}
 	return lines
 }
 
-// factLines describes the connection, the traffic and the problem of a client, below a blank line.
+// factLines describes the connection, the traffic and the problem of a client.
 func factLines(t style.Theme, c adminapi.Connection, now time.Time, w int) []string {
-	connection := fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Remote, component.FormatFullTime(now, c.Since))
+	connection := fmt.Sprintf("%s from %s since %s", c.Protocol, c.Remote, component.FormatFullTime(now, c.Since))
 	if c.Unread > 0 {
 		connection += "   unread " + component.Bytes(float64(c.Unread))
 	}
-	traffic := fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))
+	traffic := fmt.Sprintf("received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))
 	if c.Sent > 0 {
 		if c.Activity.Unconfirmed > 0 {
 			traffic += " (" + component.Grouped(c.Activity.Unconfirmed) + " unconfirmed)"
@@ -268,9 +184,9 @@ func factLines(t style.Theme, c adminapi.Connection, now time.Time, w int) []str
 		destinations := component.Clean(strings.Join(c.Activity.SendsTo, ", "))
 		traffic = component.Cut(traffic+" to "+destinations, w, t.Glyphs.Ellipsis)
 	}
-	lines := []string{"", connection, traffic}
+	lines := []string{connection, traffic}
 	if c.Symptom != "" {
-		lines = append(lines, t.Paint(style.Warn, "  ! problem: "+c.Symptom))
+		lines = append(lines, t.Paint(style.Warn, "! problem: "+c.Symptom))
 	}
 	return lines
 }
@@ -279,12 +195,12 @@ func factLines(t style.Theme, c adminapi.Connection, now time.Time, w int) []str
 func riskLines(t style.Theme, c adminapi.Connection, w int) []string {
 	var lines []string
 	for _, r := range c.Risks() {
-		head := "  " + t.Paint(style.Warn, "! "+component.Pad(r.Code, 19))
+		head := t.Paint(style.Warn, "! "+component.Pad(r.Code, 19))
 		line := head + r.Explanation + " " + r.Remedy
 		if component.Width(line) <= w {
 			lines = append(lines, line)
 		} else {
-			lines = append(lines, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
+			lines = append(lines, head+r.Explanation, "  "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
 		}
 	}
 	return lines
@@ -294,13 +210,13 @@ func riskLines(t style.Theme, c adminapi.Connection, w int) []string {
 func consumerLines(t style.Theme, c adminapi.Connection, w, limit int) (lines []string) {
 	for i, consumer := range c.Consumers {
 		if i == limit {
-			return append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
+			return append(lines, t.Paint(style.Dim, fmt.Sprintf("%s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
-		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s",
+		text := fmt.Sprintf("%s %s   %d unacknowledged, prefetch %d, ack mode %s",
 			t.Glyphs.Dot, component.Clean(consumer.Destination), consumer.Unacked, consumer.Prefetch, consumer.Ack)
 		lines = append(lines, component.Cut(text, w, t.Glyphs.Ellipsis))
 		if consumer.Selector != "" {
-			lines = append(lines, component.WrapHanging("    selector ", component.Clean(consumer.Selector), w)...)
+			lines = append(lines, component.WrapHanging("  selector ", component.Clean(consumer.Selector), w)...)
 		}
 	}
 	return lines

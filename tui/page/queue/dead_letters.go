@@ -17,6 +17,7 @@ import (
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
+	"baton/tui/operation"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -39,45 +40,75 @@ var groupsExplanation = dialog.Explanation{
 	Terms: []string{"dead letter", "redelivered"},
 }
 
-// triage is the state of the dead-letter groups of the open queue.
-type triage struct {
-	showGroups bool       // the groups are shown instead of the messages
-	fromList   bool       // the user came from the message list, so esc returns to it
-	group      *dlq.Group // the message list shows only this group; may be nil
-
-	groups       []*dlq.Group
-	groupCursor  page.Cursor
-	linkedOrigin string    // origin whose first group is selected when a count finds one
-	countedAt    time.Time // snapshot time at which the last count arrived; zero before the first
-	counting     *int      // identifies the pending count; nil if there is none
-	countErr     string
+// newGroupList returns the list that counts the dead letters of the open queue. If origin is not empty, it selects no row
+// until a count finds a group of that origin.
+func (p *Page) newGroupList(origin string) *page.List[*dlq.Group] {
+	name := p.name
+	l := page.NewList(p.ctx, page.ListSpec[*dlq.Group]{
+		Title:       "dead letters",
+		Subtitle:    "by origin and reason",
+		Noun:        "group",
+		Explanation: groupsExplanation,
+		Refusal:     func() string { return p.ctx.Live.MissingRole("operate") },
+		Timeout:     scanTimeout,
+		Version:     func() any { return countersOf(p.ctx.Live, name, true) },
+		Key:         func(g *dlq.Group) string { return g.Key },
+		Texts:       func(g *dlq.Group) []string { return []string{g.ID, originCell(g.Letter), g.Reason} },
+		Table:       func(groups []*dlq.Group, w int) component.Table { return p.view().groupTable(groups, w) },
+		Details:     func(g *dlq.Group, w int) []string { return p.view().groupDetails(g, w) },
+		Others:      func() keymap.Map { return keymap.Map{p.loadBinding()} },
+	})
+	l.Fetch = func(ctx context.Context, q page.Query[*dlq.Group]) (page.Fetched[*dlq.Group], error) {
+		groups, err := dlq.Summarize(ctx, q.Queues, name, dlq.Filter{})
+		selectOrigin := func() tea.Cmd {
+			linked := slices.IndexFunc(groups, func(g *dlq.Group) bool { return g.Origin == origin })
+			if origin != "" && linked >= 0 && l.Cursor.Key() == "" {
+				l.Cursor.Select(groups[linked].Key)
+			}
+			if linked >= 0 || l.Cursor.Key() != "" {
+				origin = ""
+			}
+			return nil
+		}
+		return page.Fetched[*dlq.Group]{Rows: groups, Empty: "the queue is empty", Accept: selectOrigin}, err
+	}
+	l.Actions = func() keymap.Map {
+		keys := p.messageActions(&l.Cursor, func() operation.Messages {
+			return operation.Messages{Queues: []string{escape.ParseName(name)}, Groups: l.Targets()}
+		})
+		for i := range keys {
+			keys[i].InFooter = keys[i].Key() == "R"
+		}
+		return keys
+	}
+	if origin != "" {
+		l.Cursor.Select("")
+	}
+	return l
 }
 
-// deadLetterKeys returns the bindings for the list of groups, or the additional bindings for the
-// message list.
-func (p *Page) deadLetterKeys() keymap.Map {
-	if p.showGroups {
-		return p.groupListKeys()
-	}
-	groups := keymap.Binding{
+// groupsBinding returns the binding that leads from the messages to the groups.
+func (p *Page) groupsBinding(list *messageList) keymap.Binding {
+	return keymap.Binding{
 		Keys:     []string{"o"},
 		Label:    "groups",
 		Help:     "count dead letters by origin and reason",
-		InFooter: p.hasDeadLetters(),
-		Run:      p.openGroups,
+		InFooter: list.hasDeadLetters(),
+		Run:      func() tea.Cmd { return p.openGroups(list) },
 	}
-	return keymap.Map{groups}
 }
 
-// groupListKeys returns the bindings for the list of groups, except those of [Page.groupList].
+// groupListKeys returns the bindings for the list of groups, except those of [page.List].
 func (p *Page) groupListKeys() keymap.Map {
+	selected, ok := p.groups.Selected()
 	return keymap.Map{
 		{
 			Keys:     []string{"enter"},
 			Label:    "browse",
 			Help:     "list the messages of the group",
 			InFooter: true,
-			Run:      func() tea.Cmd { return p.browseGroup(p.selectedGroup()) },
+			Disabled: keymap.Unless(ok, "no group is selected"),
+			Run:      func() tea.Cmd { return p.browseGroup(selected) },
 		},
 		{
 			Keys:     []string{"o"},
@@ -86,13 +117,6 @@ func (p *Page) groupListKeys() keymap.Map {
 			InFooter: true,
 			Run:      p.browseAll,
 		},
-		{
-			Keys:     []string{"r"},
-			Label:    "refresh",
-			Help:     "count the dead letters again",
-			InFooter: true,
-			Run:      p.countGroups,
-		},
 	}
 }
 
@@ -100,10 +124,10 @@ func (p *Page) groupListKeys() keymap.Map {
 func (p *Page) groupBackKeys() keymap.Map {
 	back := keymap.Binding{Keys: []string{"esc"}, Label: "back", Help: "return to the previous list"}
 	switch {
-	case p.showGroups && p.fromList && !p.groupCursor.HasMarks():
+	case p.messages == nil && p.fromList && !p.groups.Cursor.HasMarks() && p.groups.State().Filter == "":
 		back.Run = p.browseAll
-	case p.group != nil && !p.cursor.HasMarks():
-		back.Run = p.openGroups
+	case p.messages != nil && p.messages.group != nil && !p.messages.Cursor.HasMarks():
+		back.Run = p.groupsBinding(p.messages).Run
 	default:
 		return nil
 	}
@@ -112,30 +136,18 @@ func (p *Page) groupBackKeys() keymap.Map {
 
 func (p *Page) browseAll() tea.Cmd { return p.browseGroup(nil) }
 
-// hasDeadLetters reports whether the current page has a dead letter from another destination. A
-// retried message keeps its failure cause, but does not count.
-func (p *Page) hasDeadLetters() bool {
-	self := destination.FormatQueue(escape.ParseName(p.name))
-	return slices.ContainsFunc(p.letters, func(l dlq.Letter) bool {
-		return l.Kind != dlq.Unknown && l.Origin != self
-	})
-}
-
 // openGroups shows the groups, with the cursor on the group of the selected message.
 // It also starts a count, unless one is pending.
-func (p *Page) openGroups() tea.Cmd {
-	if letter, ok := page.Selected(&p.cursor, p.letters); ok {
-		p.groupCursor.Select(letter.GroupKey())
+func (p *Page) openGroups(from *messageList) tea.Cmd {
+	p.fromList = p.fromList || from.group == nil
+	if p.groups == nil {
+		p.groups = p.newGroupList("")
 	}
-	fromAllMessages := p.group == nil
-	if fromAllMessages {
-		p.linkedOrigin = "" // the selected message can have any origin
-		p.fromList = true   // esc returns to the message list
+	if m, ok := from.Selected(); ok {
+		p.groups.Cursor.Select(m.letter.GroupKey())
 	}
-	p.showGroups = true
-	p.group = nil
-	p.cursor.Unmark()
-	return p.countGroups()
+	p.messages = nil
+	return p.groups.Refresh()
 }
 
 // browseGroup lists the messages of a group, or all messages if the group is nil.
@@ -143,129 +155,23 @@ func (p *Page) browseGroup(g *dlq.Group) tea.Cmd {
 	if g != nil && g.ID == dlq.OtherGroup {
 		return p.ctx.Status.Info("this row combines many groups; press o to list all messages")
 	}
-	p.showGroups = false
-	p.group = g
-	p.search = ""
-	p.groupCursor.Unmark()
-	return p.loadPage([]string{""}) // the empty cursor selects the first page
+	if p.groups != nil {
+		p.groups.Cursor.Unmark()
+	}
+	p.messages = p.newMessageList(g)
+	return p.messages.Refresh()
 }
 
-// selectedGroup returns the open group, or else the group under the cursor, or nil.
-func (p *Page) selectedGroup() *dlq.Group {
-	if p.group != nil {
-		return p.group
-	}
-	g, _ := page.Selected(&p.groupCursor, p.listedGroups())
-	return g
-}
-
-// listedGroups returns the groups that the screen lists.
-func (p *Page) listedGroups() []*dlq.Group {
-	if p.ctx.HiddenList(p.countedAt) != "" {
-		return nil
-	}
-	return p.groups
-}
-
-func (p *Page) setGroups(groups []*dlq.Group) {
-	p.groups = groups
-	p.groupCursor.SetRows(page.Keys(groups, func(g *dlq.Group) string { return g.Key }))
-}
-
-// countGroups reads the whole queue in the background, unless a count is already pending.
-// It discards the result if p.counting has been reset in the meantime.
-func (p *Page) countGroups() tea.Cmd {
-	if p.counting != nil {
-		return nil
-	}
-	token := new(int) // only its address matters
-	queues := p.ctx.Queues
-	name := p.name
-	p.counters = countersOf(p.ctx.Live, name)
-	p.outdated = false
-	p.counting = token
-	return p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
-		groups, err := dlq.Summarize(ctx, queues, name, dlq.Filter{})
-		return resultMsg(func() tea.Cmd {
-			if p.counting == token {
-				p.applyGroups(groups, err)
-			}
-			return nil
-		})
-	})
-}
-
-// applyGroups shows the result of a count. If a link has named an origin, it selects the first group of that origin.
-func (p *Page) applyGroups(groups []*dlq.Group, err error) {
-	p.setGroups(groups)
-	p.counting = nil
-	p.countedAt = p.ctx.Live.At
-	p.countErr = ""
-	if err != nil {
-		p.countErr = component.Clean(err.Error())
-		p.counters = counters{} // the next snapshot repeats the count
-	}
-
-	linked := slices.IndexFunc(groups, func(g *dlq.Group) bool { return g.Origin == p.linkedOrigin })
-	if p.linkedOrigin != "" && linked >= 0 {
-		p.groupCursor.Select(groups[linked].Key)
-		p.linkedOrigin = ""
-	}
-}
-
-// renderGroups draws the table of groups, and the details of the selected group below it.
-func (v view) renderGroups(w, h int) []string {
-	t := v.t
-	box := component.Box{Title: t.Paint(style.Strong, "dead letters by origin and reason") + v.groupCursor.MarksNote(t), Focus: true}
-	if len(v.listedGroups()) == 0 {
-		text := component.Paragraph(t, style.Dim, "  ", v.noGroupsText(), w-6)
-		return box.Render(t, append([]string{""}, text...), w, h)
-	}
-	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+component.FormatTime(v.s.At, v.countedAt))
-
-	// The details shorten the table, but it keeps at least half of the pane.
-	details := v.groupDetailLines(w - 2)
-	const headerRows = 1
-	innerHeight := h - 2
-	maxTableRows := max(headerRows+1, innerHeight/2, innerHeight-len(details))
-	rows := min(headerRows+len(v.groups), maxTableRows)
-	table := v.groupTable(w, rows-headerRows).Render(t, w-2, rows)
-	return box.Render(t, append(table, details...), w, h)
-}
-
-// noGroupsText explains why the list of groups is empty.
-func (v view) noGroupsText() string {
-	switch {
-	case v.ctx.HiddenList(v.countedAt) != "":
-		return v.ctx.HiddenList(v.countedAt)
-	case v.counting != nil || v.countedAt.IsZero():
-		return "counting" + v.t.Glyphs.Ellipsis
-	case v.countErr != "":
-		return v.t.Glyphs.Down + " " + v.countErr
-	}
-	return "the queue is empty"
-}
-
-// groupDetailLines describes the selected group in lines of w cells, below a blank line.
-func (v view) groupDetailLines(w int) []string {
-	g := v.selectedGroup()
-	if g == nil {
-		return []string{"", v.t.Paint(style.Dim, "no group is selected")}
-	}
+// groupDetails describes a group in lines of w cells.
+func (v view) groupDetails(g *dlq.Group, w int) []string {
 	heading := v.t.Paint(style.Dim, "group   ") + g.ID
 	heading += v.t.Paint(style.Dim, "   first ") + v.dateTime(g.First)
 	heading += v.t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
-	return append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w)...)
+	return append([]string{heading}, v.failureLines(g.Letter, g.Cause, w)...)
 }
 
-// groupTable returns the table of groups for a pane of w cells. It holds at most visible groups,
-// including the selected one.
-func (v view) groupTable(w, visible int) component.Table {
-	first := component.Scroll(v.groupCursor.Position(), visible, len(v.groups))
+func (v view) groupTable(groups []*dlq.Group, w int) component.Table {
 	table := component.Table{
-		Cursor: v.groupCursor.At - first,
-		Marked: v.groupCursor.MarkedFrom(first),
-		Focus:  true,
 		Columns: []component.Column{
 			{Title: "COUNT", Width: 9, Right: true},
 			{Title: "ORIGIN", Width: max(12, w/5), Distinct: component.CutMiddle},
@@ -273,7 +179,7 @@ func (v view) groupTable(w, visible int) component.Table {
 			{Title: "LAST", Width: 6, Right: true},
 		},
 	}
-	for _, g := range v.groups[first:min(len(v.groups), first+visible)] {
+	for _, g := range groups {
 		table.Rows = append(table.Rows, []string{
 			component.Grouped(uint64(g.Count)),
 			originCell(g.Letter),

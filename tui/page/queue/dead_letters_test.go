@@ -110,25 +110,22 @@ func TestPurgeWarnsAboutHiddenGroups(t *testing.T) {
 }
 
 func TestAttachedConsoleConfirmsByName(t *testing.T) {
-	for _, x := range []struct {
-		queue, word string
-		keys        []string
-	}{
-		{"orders", "orders", []string{"Z"}},
-		{"orders", "orders", []string{"P"}},
-		{"", "n1-1-3", []string{"T", "D"}},
-	} {
+	for _, key := range []string{"Z", "P"} {
 		d, s := deadLetters(t, 80, 24)
 		d.Context.Launched = false
-		d.Send(page.OpenMsg{Item: x.queue})
-		for _, key := range x.keys {
-			d.Send(key)
-		}
-		d.Send("y", "enter")
+		d.Send(page.OpenMsg{Item: "orders"}, key, "y", "enter")
 		require.Empty(t, s.Calls)
-		d.Send(x.keys[len(x.keys)-1], x.word, "enter")
+		d.Send(key, "orders", "enter")
 		require.Len(t, s.Calls, 1)
 	}
+
+	q := &pagetest.Queues{}
+	d := startSchedules(t, q)
+	d.Context.Launched = false
+	d.Send("D", "y", "enter")
+	require.Empty(t, q.Calls)
+	d.Send("D", "n1-1-3", "enter")
+	require.Len(t, q.Calls, 1)
 }
 
 func TestFindDeadLetterQueue(t *testing.T) {

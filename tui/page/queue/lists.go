@@ -19,66 +19,27 @@ import (
 	"baton/tui/page"
 )
 
-// queueList describes the list of queues.
-func (p *Page) queueList() page.List {
+// actions creates the bindings that change queues and their messages.
+type actions struct {
+	ctx    *page.Context
+	reload func() tea.Cmd      // reloads the visible list after a change
+	saved  operation.SavedFile // the last file that this screen has saved
+}
+
+// queueList describes the actions on the list of queues.
+func (p *Page) queueList() page.RowActions {
 	cursor := p.list.Cursor(p.ctx.Snap)
 	targets := func() []string { return page.Keys(cursor.TargetKeys(), escape.ParseName) }
 	remove := deleteBinding("delete with all messages", func() tea.Cmd {
 		return p.ctx.Ask("delete queues", operation.DeleteQueues(targets()), p.reloadAfter)
 	})
 	remove.Disabled = p.ctx.Live.MissingRole("admin")
-	return page.List{Cursor: cursor, Noun: "queue", Actions: append(p.queueActions(targets), remove), Others: keymap.Map{p.loadBinding()}}
+	keys := append(p.queueActions(targets), remove)
+	return page.RowActions{Cursor: cursor, Noun: "queue", Actions: keys, Others: keymap.Map{p.loadBinding()}}
 }
-
-// messageList describes the messages of the open queue.
-func (p *Page) messageList() page.List {
-	targets := func() operation.Messages {
-		m := operation.Messages{Queues: p.openQueues()}
-		all := p.cursor.AllMatches()
-		if all == nil {
-			m.Listed = page.Targets(&p.cursor, p.result.Messages)
-			return m
-		}
-		m.End = all.End
-		m.Filter = p.browseRequest().Filter
-		if p.group != nil {
-			m.Filter.Group = p.group.ID
-		}
-		return m
-	}
-	var notes []string
-	if p.group != nil || p.search != "" || p.cursor.HasMarks() {
-		notes = []string{"The purge is not limited to the marks, the group or the search results."}
-	}
-	return page.List{
-		Cursor:  &p.cursor,
-		Noun:    "message",
-		Hidden:  func() bool { return p.err != "" || p.ctx.HiddenList(p.loadedAt) != "" },
-		Paged:   true,
-		Actions: p.messageActions(&p.cursor, targets),
-		Others:  keymap.Map{p.purgeBinding(p.openQueues, notes...), p.pauseBinding(p.openQueues), p.loadBinding()},
-	}
-}
-
-// groupList describes the groups of dead letters in the open queue.
-func (p *Page) groupList() page.List {
-	targets := func() operation.Messages {
-		return operation.Messages{Queues: p.openQueues(), Groups: page.Targets(&p.groupCursor, p.groups)}
-	}
-	return page.List{
-		Cursor:  &p.groupCursor,
-		Noun:    "group",
-		Hidden:  func() bool { return p.listedGroups() == nil },
-		Actions: p.messageActions(&p.groupCursor, targets),
-		Others:  keymap.Map{p.loadBinding()},
-	}
-}
-
-// openQueues returns the unescaped name of the open queue.
-func (p *Page) openQueues() []string { return []string{escape.ParseName(p.name)} }
 
 // queueActions returns the bindings that affect whole queues. targets returns their unescaped names.
-func (p *Page) queueActions(targets func() []string) keymap.Map {
+func (p *actions) queueActions(targets func() []string) keymap.Map {
 	messages := func() operation.Messages { return operation.Messages{Queues: targets()} }
 	resume := keymap.Binding{
 		Keys:    []string{"u"},
@@ -91,37 +52,36 @@ func (p *Page) queueActions(targets func() []string) keymap.Map {
 }
 
 // messageActions returns the bindings that affect the messages of a list with the given cursor.
-func (p *Page) messageActions(cursor *page.Cursor, targets func() operation.Messages) keymap.Map {
+func (p *actions) messageActions(cursor *page.Cursor, targets func() operation.Messages) keymap.Map {
 	return append(p.transferActions(cursor, targets), deleteBinding("delete the messages", func() tea.Cmd {
-		return p.ctx.Ask("delete messages", operation.Purge(targets()), p.updateMarksAfter(cursor))
+		return p.ctx.Ask("delete messages", operation.Purge(targets()), cursor.Done(p.reload))
 	}))
 }
 
 // transferActions returns the bindings that save, move and retry messages.
-func (p *Page) transferActions(cursor *page.Cursor, targets func() operation.Messages) keymap.Map {
+func (p *actions) transferActions(cursor *page.Cursor, targets func() operation.Messages) keymap.Map {
 	return keymap.Map{
 		{
 			Keys:     []string{"w"},
 			Label:    "save",
 			Help:     "export the messages to a file",
-			Disabled: p.ctx.ExportDisabled(),
-			Run:      func() tea.Cmd { return p.save(targets(), p.updateMarksAfter(cursor)) },
+			Disabled: cmp.Or(p.ctx.Live.MissingRole("operate"), p.ctx.ExportDisabled()),
+			Run:      func() tea.Cmd { return p.save(targets(), cursor.Done(p.reload)) },
 		},
 		{
 			Keys:    []string{"M"},
 			Label:   "move",
 			Help:    "move the messages to another queue",
 			Mutates: true,
-			Run:     func() tea.Cmd { return p.promptMove(targets(), cursor.AllMatches(), p.updateMarksAfter(cursor)) },
+			Run:     func() tea.Cmd { return p.promptMove(targets(), cursor.AllMatches(), cursor.Done(p.reload)) },
 		},
 		{
-			Keys:     []string{"R"},
-			Label:    "retry",
-			Help:     "return dead letters to their origins",
-			InFooter: p.showGroups,
-			Mutates:  true,
+			Keys:    []string{"R"},
+			Label:   "retry",
+			Help:    "return dead letters to their origins",
+			Mutates: true,
 			Run: func() tea.Cmd {
-				return p.ctx.Ask("retry dead letters", operation.Retry(targets()), p.updateMarksAfter(cursor))
+				return p.ctx.Ask("retry dead letters", operation.Retry(targets()), cursor.Done(p.reload))
 			},
 		},
 	}
@@ -131,7 +91,7 @@ func deleteBinding(help string, run func() tea.Cmd) keymap.Binding {
 	return keymap.Binding{Keys: []string{"D"}, Label: "delete", Help: help, Mutates: true, Run: run}
 }
 
-func (p *Page) purgeBinding(queues func() []string, notes ...string) keymap.Binding {
+func (p *actions) purgeBinding(queues func() []string, notes ...string) keymap.Binding {
 	return keymap.Binding{
 		Keys:    []string{"P"},
 		Label:   "purge",
@@ -144,7 +104,7 @@ func (p *Page) purgeBinding(queues func() []string, notes ...string) keymap.Bind
 }
 
 // pauseBinding returns the binding that pauses queues, or resumes them if all of them are paused.
-func (p *Page) pauseBinding(queues func() []string) keymap.Binding {
+func (p *actions) pauseBinding(queues func() []string) keymap.Binding {
 	toggle := func() tea.Cmd {
 		paused := map[string]bool{}
 		for i := range p.ctx.Live.Queues {
@@ -159,7 +119,7 @@ func (p *Page) pauseBinding(queues func() []string) keymap.Binding {
 }
 
 // setPaused pauses or resumes queues. It asks first, unless it resumes a single queue or pauses one in a demo.
-func (p *Page) setPaused(queues []string, paused bool) tea.Cmd {
+func (p *actions) setPaused(queues []string, paused bool) tea.Cmd {
 	plan := operation.SetPaused(queues, paused)
 	if len(queues) == 1 && (!paused || p.ctx.Launched) {
 		return p.ctx.Start(plan, p.reloadAfter)
@@ -168,7 +128,7 @@ func (p *Page) setPaused(queues []string, paused bool) tea.Cmd {
 }
 
 // promptMove asks for a target queue, and then for confirmation. all is the mark that m describes, or nil.
-func (p *Page) promptMove(m operation.Messages, all *page.AllMatches, done page.Done) tea.Cmd {
+func (p *actions) promptMove(m operation.Messages, all *page.AllMatches, done page.Done) tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{
 		Title: "move messages",
 		Input: dialog.NewInput("", maxInputLength),
@@ -190,7 +150,7 @@ func (p *Page) promptMove(m operation.Messages, all *page.AllMatches, done page.
 }
 
 // save exports messages. The files of several queues have a directory of their own, and the names of their queues.
-func (p *Page) save(m operation.Messages, done page.Done) tea.Cmd {
+func (p *actions) save(m operation.Messages, done page.Done) tea.Cmd {
 	dir, name := p.ctx.ExportDir, "messages-"+p.ctx.Live.At.Format("20060102-150405")
 	create := func(queue string, fill func(io.Writer) error) (string, error) {
 		if len(m.Queues) == 1 {
@@ -205,26 +165,9 @@ func (p *Page) save(m operation.Messages, done page.Done) tea.Cmd {
 }
 
 // reloadAfter implements [page.Done].
-func (p *Page) reloadAfter(r operation.Result) tea.Cmd {
+func (p *actions) reloadAfter(r operation.Result) tea.Cmd {
 	if !r.Changed {
 		return nil
 	}
-	return p.reloadAfterChange()
-}
-
-// updateMarksAfter is like reloadAfter for an action on the marks of a cursor. The mark of all matches ends with its messages.
-// Until then, it covers only those that the first action has seen.
-func (p *Page) updateMarksAfter(cursor *page.Cursor) page.Done {
-	all := cursor.AllMatches()
-	return func(r operation.Result) tea.Cmd {
-		switch {
-		case all == nil || all != cursor.AllMatches():
-		case r.Changed && len(r.Left) == 0:
-			cursor.Unmark()
-			cursor.Select("")
-		case all.End == nil:
-			all.End = r.End
-		}
-		return p.reloadAfter(r)
-	}
+	return p.reload()
 }

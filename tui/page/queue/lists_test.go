@@ -17,8 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
-	"baton/tui/component"
-	"baton/tui/operation"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -37,6 +35,12 @@ func startWithQueues(t *testing.T) (*pagetest.Driver, *pagetest.Queues) {
 	q := &pagetest.Queues{}
 	d.Context.Queues, d.Context.ExportDir = q, t.TempDir()
 	return d, q
+}
+
+func startSchedules(t *testing.T, q page.Queues) *pagetest.Driver {
+	d := pagetest.New(t, SchedulesScreen, "healthy", 80, 24)
+	d.Context.Queues = q
+	return d.Send(page.OpenMsg{})
 }
 
 func TestEachKeyChangesOnlyItsTargets(t *testing.T) {
@@ -97,24 +101,11 @@ func TestAllMatchesKeepTheGroupAndTheSelector(t *testing.T) {
 }
 
 func TestMarksInACompleteListOfSchedulesExcludeLaterOnes(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	q := &changingQueue{numbers: []int{1}}
-	d.Context.Queues = q
-	d.Send("T", "*")
+	d := startSchedules(t, q).Send("*")
 	q.numbers = []int{1, 2}
-	d.Send("D", "y")
+	d.Send("r", "D", "y")
 	require.Equal(t, []string{"delete schedules?id=item1"}, changes(&q.Queues))
-}
-
-func TestLateListOfAnEarlierFilterIsIgnored(t *testing.T) {
-	driver, q := startWithQueues(t)
-	q.Subscriptions = []adminapi.Subscription{{ClientID: "bank", Name: "all"}}
-	p := Screen.New(driver.Context).(*Page)
-	earlier := p.openSubscriptions("bank")
-	d := driver.Context.Dialogs.Top().(*subscriptionsDialog)
-	d.filter = component.NewPattern("shop")
-	p.Update(earlier())
-	require.Empty(t, d.targetQueues())
 }
 
 func TestEachSavedQueueHasItsOwnFile(t *testing.T) {
@@ -125,31 +116,6 @@ func TestEachSavedQueueHasItsOwnFile(t *testing.T) {
 	require.Len(t, files, len(d.Context.Live.Queues))
 }
 
-func TestAllMatchesKeepTheBoundOfTheFirstAction(t *testing.T) {
-	d, _ := startWithQueues(t)
-	p := Screen.New(d.Context).(*Page)
-	cursor := &page.Cursor{}
-	cursor.SetRows([]string{"a"})
-	toggleAll := func() {
-		b, _ := d.Context.KeysOf(page.List{Cursor: cursor, Paged: true, Actions: p.queueActions(nil)}).Find("*")
-		b.Run()
-	}
-	toggleAll()
-	first := []string{"first"}
-	p.updateMarksAfter(cursor)(operation.Result{End: first})
-	p.updateMarksAfter(cursor)(operation.Result{End: []string{"second"}, Changed: true, Left: []string{"some messages"}})
-	require.Equal(t, &page.AllMatches{End: first}, cursor.AllMatches())
-
-	earlier := p.updateMarksAfter(cursor)
-	toggleAll()
-	toggleAll()
-	earlier(operation.Result{Changed: true})
-	require.NotNil(t, cursor.AllMatches(), "these marks belong to no action")
-	p.updateMarksAfter(cursor)(operation.Result{Changed: true})
-	require.False(t, cursor.HasMarks())
-	require.Empty(t, cursor.TargetKeys(), "a repeated key must not delete the selected message")
-}
-
 func TestMoveKeepsTheBoundOfASaveThatEndsDuringItsPrompt(t *testing.T) {
 	d, _ := startWithQueues(t)
 	p := Screen.New(d.Context).(*Page)
@@ -157,12 +123,12 @@ func TestMoveKeepsTheBoundOfASaveThatEndsDuringItsPrompt(t *testing.T) {
 		b, _ := p.KeyMap().Find(key)
 		return d.Context.Run(b)
 	}
-	p.Update(p.openQueue("orders", "")())
+	d.Send(p.openQueue("orders", "")())
 	press("*")
 	save := press("w")
 	press("M")
 	d.Send(save(), "held", "enter")
-	require.NotNil(t, p.cursor.AllMatches().End)
+	require.NotNil(t, p.messages.Cursor.AllMatches().End)
 	require.Contains(t, d.View(), "Messages that have arrived since the first action on these marks are kept.")
 }
 
@@ -187,9 +153,8 @@ func TestAllMatchingSchedulesAreDeletedOrNone(t *testing.T) {
 	}
 	second := []adminapi.Schedule{first[0], {ID: "other"}, {ID: "a", Destination: "/queue/old"}, {ID: "b", Text: "old"}}
 	q := &pagedSchedules{pages: map[string]adminapi.SchedulePage{"": {Schedules: first, Next: "2"}}}
-	d := pagetest.New(t, Screen, "healthy", 100, 30)
-	d.Context.Queues = q
-	require.Contains(t, d.Send("T", "/", "old", "enter", "*", "D").View(), "Nothing was changed. no leader")
+	d := startSchedules(t, q)
+	require.Contains(t, d.Send(page.FilterMsg("old"), "*", "D").View(), "Nothing was changed. no leader")
 	q.pages["2"] = adminapi.SchedulePage{Schedules: second, Next: "2"}
 	require.Contains(t, d.Send("esc", "D").View(), "still reading")
 
@@ -201,16 +166,18 @@ func TestAllMatchingSchedulesAreDeletedOrNone(t *testing.T) {
 }
 
 func TestSubscriptionActionsAffectOnlyTheMatches(t *testing.T) {
-	d, q := startWithQueues(t)
+	d := pagetest.New(t, SubscriptionsScreen, "healthy", 100, 30)
+	q := &pagetest.Queues{}
+	d.Context.Queues = q
 	q.Subscriptions = []adminapi.Subscription{
 		{ClientID: "bank", Name: "all", Queue: "of-bank"},
 		{ClientID: "shop", Name: "all", Queue: "of-shop"},
 		{Name: "shop.jobs", Queue: "shop.jobs"},
 	}
-	open := page.OpenMsg{View: "subscription", Item: "shop"}
+	open := page.OpenMsg{Item: "shop"}
 	d.Send(open, "*", "D", "y")
 	require.Equal(t, []string{"delete subscriptions/shop/all", "delete subscriptions/-/shop.jobs"}, changes(q))
-	d.Send(open, "*", "/", "ctrl+u", "enter", "P", "y")
+	d.Send(open, "*", page.FilterMsg(""), page.Top, "P", "y")
 	require.Equal(t, []string{"purge of-bank []"}, changes(q), "a new filter removes the marks")
 }
 

@@ -26,8 +26,8 @@ func TestGolden(t *testing.T) {
 	start(80, 24).Send(open, page.Down, page.Down).Golden("binary")
 	start(140, 40).Send(open, " ", page.Down, " ").Golden("marked")
 	start(80, 24).Send(open, "t").Golden("trace")
-	start(80, 24).Send(open, "T").Golden("schedules-queue")
-	start(80, 24).Send("T").Golden("schedules")
+	startSchedules(t, &pagetest.Queues{}).Send(open).Golden("schedules-queue")
+	startSchedules(t, &pagetest.Queues{}).Golden("schedules")
 }
 
 func TestMessageScrolls(t *testing.T) {
@@ -51,15 +51,11 @@ func (v viewRole) Schedules(ctx context.Context, l adminapi.ListSchedules) (admi
 }
 
 func TestSchedulesWithViewRole(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
-	d.Context.Queues = viewRole{&pagetest.Queues{}}
-	d.Send("T").Golden("schedules-view-role")
+	startSchedules(t, viewRole{&pagetest.Queues{}}).Golden("schedules-view-role")
 }
 
 func TestScheduleDeletionNamesTheMessage(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
-	d.Context.Queues = &pagetest.Queues{}
-	view := d.Send("T", "D").View()
+	view := startSchedules(t, &pagetest.Queues{}).Send("D").View()
 	require.Regexp(t, `(?s)n1-1-3.*cancels all remaining deliveries.*baton schedule delete n1-1-3`, view)
 }
 

@@ -4,57 +4,86 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/adminapi"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
-	"baton/tui/dialog"
+	"baton/tui/data"
 	"baton/tui/keymap"
 	"baton/tui/operation"
 	"baton/tui/page"
 )
 
-// schedulesDialog lists scheduled messages in order of their next delivery.
-type schedulesDialog struct {
-	listDialog
-	queue        string // lists only the messages scheduled for this queue; empty means all destinations
-	page         adminapi.SchedulePage
-	bodiesDenied bool // the user's role does not allow reading bodies
+// SchedulesScreen is the registry entry of the screen that lists scheduled messages in order of their next delivery. The
+// item of a link limits the list to one queue.
+var SchedulesScreen = page.ListScreen(page.Screen{
+	Name:  page.SchedulesScreen,
+	Help:  "scheduled and recurring messages",
+	Nouns: []string{"scheduled-message"},
+}, openSchedules)
+
+type scheduleList struct {
+	*page.List[adminapi.Schedule]
+	ctx          *page.Context
+	queue        string // empty means all destinations
+	bodiesDenied bool   // the user's role does not allow reading bodies
 }
 
-// openSchedules lists the messages that are scheduled for a queue, or for all destinations if queue is empty.
-func (p *Page) openSchedules(queue string) tea.Cmd {
-	d := &schedulesDialog{listDialog: listDialog{owner: p}, queue: queue}
-	p.ctx.Dialogs.Push(d)
-	return d.load()
-}
-
-// load requests the first matches.
-func (d *schedulesDialog) load() tea.Cmd {
-	query := d.query()
-	fetch := func(ctx context.Context, q page.Queues) (adminapi.SchedulePage, error) {
-		return query.run(ctx, q, adminapi.BrowseLimitMax, func(string) {})
-	}
-	return requestList(&d.listDialog, fetch, func(result adminapi.SchedulePage) []string {
-		d.bodiesDenied = query.request.Body == 0 // fetch has returned
-		d.page = result
-		return page.Keys(result.Schedules, func(s adminapi.Schedule) string { return s.ID })
+func openSchedules(ctx *page.Context, link page.Link) *scheduleList {
+	l := &scheduleList{ctx: ctx, queue: link.Item}
+	id := func(s adminapi.Schedule) string { return s.ID }
+	l.List = page.NewList(ctx, page.ListSpec[adminapi.Schedule]{
+		Title:    "scheduled messages",
+		Noun:     "scheduled message",
+		Fetch:    l.fetch,
+		Searches: true,
+		Key:      id,
+		Copy:     id,
+		Texts:    scheduleTexts,
+		Table:    l.table,
+		Actions: func() keymap.Map {
+			remove := deleteBinding("cancel all remaining deliveries", l.askDelete)
+			remove.InFooter = true
+			return keymap.Map{remove}
+		},
 	})
+	if l.queue != "" {
+		l.Subtitle = "for " + component.Clean(data.QueueLabel(l.queue))
+	}
+	return l
+}
+
+func scheduleTexts(s adminapi.Schedule) []string { return []string{s.ID, s.Destination, s.Text} }
+
+// fetch returns the first matches.
+func (l *scheduleList) fetch(ctx context.Context, q page.Query[adminapi.Schedule]) (page.Fetched[adminapi.Schedule], error) {
+	query := newScheduleQuery(l.queue, q.Filter, q.Live)
+	found, err := query.run(ctx, q.Queues, adminapi.BrowseLimitMax, func(string) {})
+	result := page.Fetched[adminapi.Schedule]{Rows: found.Schedules, Next: found.Next, Accept: func() tea.Cmd {
+		l.bodiesDenied = query.request.Body == 0
+		return nil
+	}}
+	if found.Next != "" {
+		result.Empty = "the leader is still reading the scheduled messages"
+	}
+	return result, err
 }
 
 // A scheduleQuery finds scheduled messages in the background.
 type scheduleQuery struct {
 	request adminapi.ListSchedules
-	filter  component.Pattern // applies to the ID, the destination and the start of the body
+	filter  component.Pattern
 }
 
-func (d *schedulesDialog) query() *scheduleQuery {
-	const bodyBytes = 100 // length of the start of each body to fetch
-	q := &scheduleQuery{adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: bodyBytes}, d.filter}
-	if d.bodiesDenied {
-		q.request.Body = 0
+// newScheduleQuery returns a query that includes the start of each body, if the role allows it.
+func newScheduleQuery(queue string, filter component.Pattern, live *data.Snapshot) *scheduleQuery {
+	const bodyBytes = 100
+	q := &scheduleQuery{adminapi.ListSchedules{Queue: queue, Limit: adminapi.BrowseLimitMax}, filter}
+	if live.MissingRole("operate") == "" {
+		q.request.Body = bodyBytes
 	}
 	return q
 }
@@ -71,7 +100,7 @@ func (q *scheduleQuery) run(ctx context.Context, from page.Queues, limit int, re
 			continue
 		}
 		for _, s := range result.Schedules {
-			if !seen[s.ID] && (q.filter.Match(s.ID) || q.filter.Match(s.Destination) || q.filter.Match(s.Text)) {
+			if !seen[s.ID] && slices.ContainsFunc(scheduleTexts(s), q.filter.Match) {
 				seen[s.ID] = true
 				found.Schedules = append(found.Schedules, s)
 			}
@@ -85,25 +114,12 @@ func (q *scheduleQuery) run(ctx context.Context, from page.Queues, limit int, re
 	}
 }
 
-// HandleKey implements [dialog.Dialog].
-func (d *schedulesDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
-	list := page.List{
-		Cursor:  &d.cursor,
-		Noun:    "scheduled message",
-		Paged:   d.page.Next != "",
-		Actions: keymap.Map{deleteBinding("cancel all remaining deliveries", d.askDelete)},
-	}
-	keys := append(d.owner.ctx.KeysOf(list), d.searchKeys(d.load, func() { d.page = adminapi.SchedulePage{} })...)
-	return d.handleKey(s, msg, len(d.page.Schedules), keys)
-}
-
 // askDelete asks before it deletes the marked or selected scheduled messages.
-func (d *schedulesDialog) askDelete() tea.Cmd {
-	ctx := d.owner.ctx
-	targets := page.Targets(&d.cursor, d.page.Schedules)
+func (l *scheduleList) askDelete() tea.Cmd {
+	targets := l.Targets()
 	find := func(context.Context, operation.Report) ([]adminapi.Schedule, error) { return targets, nil }
-	if d.cursor.AllMatches() != nil {
-		query, queues := d.query(), ctx.Queues
+	if l.Cursor.AllMatches() != nil {
+		query, queues := newScheduleQuery(l.queue, l.Filter(), l.ctx.Live), l.ctx.Queues
 		find = func(ctx context.Context, report operation.Report) ([]adminapi.Schedule, error) {
 			all, err := query.run(ctx, queues, math.MaxInt, report)
 			if err == nil && all.Next != "" {
@@ -112,63 +128,39 @@ func (d *schedulesDialog) askDelete() tea.Cmd {
 			return all.Schedules, err
 		}
 	}
-	return ctx.Ask("delete scheduled messages", operation.DeleteSchedules(find), d.owner.reloadAfter)
+	return l.ctx.Ask("delete scheduled messages", operation.DeleteSchedules(find), l.Done())
 }
 
-// View implements [dialog.Dialog].
-func (d *schedulesDialog) View(a dialog.Area) []string {
-	title := "scheduled messages"
-	if d.queue != "" {
-		title += " for " + component.Cut(d.queue, a.W/3, a.Theme.Glyphs.Ellipsis)
-	}
-	box := d.listBox(a, title)
-	if len(d.page.Schedules) == 0 && d.page.Next != "" {
-		return d.renderPlaceholder(a, box, "the leader is still reading the scheduled messages")
-	}
-	if len(d.page.Schedules) == 0 {
-		return d.renderPlaceholder(a, box, "no scheduled messages")
-	}
-	box.Right = component.Grouped(uint64(len(d.page.Schedules)))
-	if d.page.Next != "" {
-		box.Right = "first " + box.Right
-	}
-	return d.renderTable(a, box, d.scheduleTable(a.Inner()))
-}
-
-// scheduleTable returns a table of w cells with one row per scheduled message.
-func (d *schedulesDialog) scheduleTable(w int) component.Table {
+func (l *scheduleList) table(list []adminapi.Schedule, w int) component.Table {
 	const maxRepeatWidth = 22
 	repeatWidth := len("REPEAT")
-	for i := range d.page.Schedules {
-		repeatWidth = max(repeatWidth, min(len(d.page.Schedules[i].Recurrence()), maxRepeatWidth))
+	for i := range list {
+		repeatWidth = max(repeatWidth, min(len(list[i].Recurrence()), maxRepeatWidth))
 	}
 	table := component.Table{
 		Columns: []component.Column{
-			{Title: "ID", Width: 8, Distinct: component.CutMiddle},
+			{Title: "ID", Width: max(8, w/7), Distinct: component.CutMiddle},
 			{Title: "NEXT", Width: 12},
 			{Title: "REPEAT", Width: repeatWidth},
-			{Title: "DESTINATION", Width: max(13, w/6), Distinct: component.CutMiddle},
+			{Title: "DESTINATION", Width: max(14, w/6), Distinct: component.CutMiddle},
 			{Title: "BODY", Distinct: component.Cut},
 		},
-		Cursor: d.cursor.At,
-		Marked: d.cursor.IsMarked,
-		Focus:  true,
 	}
-	for i := range d.page.Schedules {
-		table.Rows = append(table.Rows, d.scheduleRow(&d.page.Schedules[i]))
+	for i := range list {
+		table.Rows = append(table.Rows, l.scheduleRow(&list[i]))
 	}
 	return table
 }
 
 // scheduleRow returns the cells of a scheduled message.
-func (d *schedulesDialog) scheduleRow(schedule *adminapi.Schedule) []string {
-	now := d.owner.ctx.Live.At
+func (l *scheduleList) scheduleRow(schedule *adminapi.Schedule) []string {
+	now := l.ctx.Snap.At
 	next := component.FormatTime(now, schedule.Next.Time())
 	if schedule.Waiting != "" {
 		next = "waiting"
 	}
 	body := component.Clean(schedule.Text)
-	if d.bodiesDenied {
+	if l.bodiesDenied {
 		body = "<needs operate role>"
 	} else if schedule.Binary != nil {
 		body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -80,30 +81,37 @@ func TestActionsAffectTheMessagesOnTheScreen(t *testing.T) {
 	}
 	steps := [][]tea.Msg{{" "}, {" "}, {" "}, {page.Up}, {page.Down}, {"n"}, {"b"}, {"/", "ctrl+u", "1", "enter"}, {"/", "ctrl+u", "enter"}}
 	d.Send(page.OpenMsg{Item: "orders"})
+	var everMarked []string
 	for range 200 {
 		for range r.IntN(6) {
-			d.Send(steps[r.IntN(len(steps))]...)
+			everMarked = append(everMarked, findItems(d.Send(steps[r.IntN(len(steps))]...).View(), "✓")...)
 		}
 		if r.IntN(2) == 0 {
 			changeQueue()
 		}
 		view := d.View()
 		want := findItems(view, "✓")
-		if want == nil {
+		elsewhere := 0
+		if match := regexp.MustCompile(`(\d+) not on this page`).FindStringSubmatch(view); match != nil {
+			elsewhere, _ = strconv.Atoi(match[1])
+		} else if want == nil {
 			want = findItems(view, "▸")
 		}
 		keys := [][]tea.Msg{{"D"}, {"M", "enter"}}[r.IntN(2)]
 		d.Send(keys[0])
-		if want == nil {
+		if len(want)+elsewhere == 0 || strings.Contains(view, "Cannot update") {
 			require.Nil(t, d.Context.Dialogs.Top(), view)
 			continue
 		}
 		d.Send(keys[1:]...)
 		changeQueue()
-		require.Subset(t, want, findItems(d.View(), "│ - "), view)
+		question := findItems(d.View(), "│ - ")
 		q.Calls, q.Err = nil, nil
 		d.Send("y")
-		require.ElementsMatch(t, want, regexp.MustCompile(`item\d+`).FindAllString(q.Calls[0], -1), view)
+		affected := regexp.MustCompile(`item\d+`).FindAllString(q.Calls[0], -1)
+		require.Subset(t, affected, append(question, want...), view)
+		require.Len(t, affected, len(want)+elsewhere, view)
+		require.Subset(t, everMarked, slices.DeleteFunc(affected, func(item string) bool { return slices.Contains(want, item) }), view)
 	}
 }
 
@@ -138,18 +146,15 @@ func TestLateResultOfAnEarlierSearchIsIgnored(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	d.Context.Queues = &changingQueue{numbers: []int{1, 2, 3, 4}}
 	p := Screen.New(d.Context).(*Page)
-	earlier := p.openQueue("orders", "")
-	p.search = "item2"
-	p.Update(p.loadPage([]string{""})())
-	p.Update(earlier())
+	earlier := p.openQueue("orders", "")()
+	d.Send(p.messages.SetFilter("item2")(), earlier)
+	require.Contains(t, p.View(), "item2")
 	require.NotContains(t, p.View(), "item1")
 }
 
 func TestCursorStaysOnItsSchedule(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	q := &changingQueue{numbers: []int{1, 2, 3}}
-	d.Context.Queues = q
-	d.Send("T")
+	d := startSchedules(t, q)
 	slices.Reverse(q.numbers)
 	require.Equal(t, []string{"item1"}, findItems(d.Send("r").View(), "▸"))
 	d.Send("D", "y")
@@ -182,5 +187,31 @@ func TestFailedChangeSaysIfItMayTakeEffect(t *testing.T) {
 		status := d.Context.Status.Text
 		require.Contains(t, status, err.Error())
 		require.Equal(t, mayTakeEffect, strings.HasPrefix(status, "the change may still take effect"), status)
+	}
+}
+
+func TestMoreMarksThanOneRequestCanName(t *testing.T) {
+	const marks = adminapi.BrowseRefsMax + adminapi.BrowseLimit
+	d, s := deadLetters(t, 80, 24)
+	s.messages = slices.Repeat(s.messages, marks)
+	s.Intercept = func(r *http.Request) error {
+		assert.Less(t, strings.Count(r.URL.Query().Get("refs"), ","), adminapi.BrowseRefsMax)
+		return nil
+	}
+	d.Send(page.OpenMsg{Item: "emails"})
+	for range marks / adminapi.BrowseLimit {
+		d.Send(slices.Repeat([]tea.Msg{" "}, adminapi.BrowseLimit)...).Send("n")
+	}
+	require.Contains(t, d.View(), "250 marked (250 not on this page)")
+	require.Contains(t, d.Send("R").View(), "retry 250 messages")
+}
+
+func TestShortScreenShowsMessagesAndTheirText(t *testing.T) {
+	for height, rows := range map[int]int{24: 8, 18: 6} { // a result takes about six rows
+		d, s := deadLetters(t, 80, height)
+		s.messages = slices.Repeat([]adminapi.Message{{Text: "the body"}}, 20)
+		view := d.Send(page.OpenMsg{Item: "orders"}).View()
+		require.Equal(t, rows, strings.Count(view, " ready "), view)
+		require.Contains(t, view, "│ the body")
 	}
 }

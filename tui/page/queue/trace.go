@@ -7,6 +7,7 @@ import (
 
 	"baton/demo/trace"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/page"
 	"baton/tui/style"
@@ -16,7 +17,7 @@ import (
 func (p *Page) traceMessage() tea.Cmd {
 	waiting := p.ctx.Status.Info("tracing a test message" + p.ctx.Theme.Glyphs.Ellipsis)
 	sendProbe := func(ctx context.Context, q page.Queues) (trace.Trace, error) { return q.Trace(ctx) }
-	request := startRequest(p, sendProbe, p.showTrace)
+	request := page.Request(p.ctx, data.ListTimeout, sendProbe, p.showTrace)
 	return tea.Batch(waiting, request)
 }
 
@@ -29,12 +30,14 @@ func (p *Page) showTrace(t trace.Trace, err error) tea.Cmd {
 	return p.ctx.OpenDialog(&traceDialog{t})
 }
 
-// traceDialog shows the steps of a traced message. Any key closes it.
+// traceDialog shows the steps of a traced message.
 type traceDialog struct{ trace.Trace }
 
-// HandleKey implements [dialog.Dialog].
-func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
-	s.Pop()
+// HandleKey implements [dialog.Dialog]. It ignores text, because the rest of that text would reach the list.
+func (d *traceDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
+	if key := msg.String(); key == "esc" || key == "enter" {
+		s.Pop()
+	}
 	return nil
 }
 
@@ -48,6 +51,6 @@ func (d *traceDialog) View(a dialog.Area) []string {
 		node := component.Pad(t.Paint(style.Strong, s.Node), 5)
 		lines = append(lines, at+"  "+node+" "+s.What)
 	}
-	box := a.Box("message trace", "times use each node's clock; press any key to close")
+	box := a.Box("message trace", "times use each node's clock  esc close")
 	return a.Render(box, lines)
 }

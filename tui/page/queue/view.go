@@ -1,10 +1,12 @@
 package queue
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
@@ -26,49 +28,67 @@ const (
 
 var formatNames = [numFormats]string{"auto", "text", "hex"}
 
-// render draws the list of queues, or the statistics of the open queue above its messages or dead-letter
-// groups.
+// render draws the list of queues, or the statistics of the open queue above its messages or dead-letter groups.
 func (p *Page) render(f page.Frame) []string {
 	if p.name == "" {
 		return p.list.Render(f, f.W, f.H)
 	}
-	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
+	v := p.view()
 	stats := v.renderStats(f.W, f.H)
-	rowsLeft := f.H - len(stats)
-	if rowsLeft < 4 {
-		return stats
+	if p.messages == nil {
+		return append(stats, p.groups.Render(p.groups.Box(f.W), f.W, f.H-len(stats))...)
 	}
-	if p.showGroups {
-		return append(stats, v.renderGroups(f.W, rowsLeft)...)
-	}
-	return append(stats, v.renderMessagePanes(f.W, rowsLeft)...)
+	return append(stats, v.renderMessagePanes(f.W, f.H-len(stats))...)
 }
 
 // renderMessagePanes draws the message list and the selected message: side by side in a wide frame,
-// and otherwise one above the other.
+// and otherwise one above the other. The list has priority if there are few rows.
 func (v view) renderMessagePanes(w, h int) []string {
 	const sideBySideWidth = 110
-	if w >= sideBySideWidth && !v.hasDeadLetters() { // reasons need the full width
+	if w >= sideBySideWidth && !v.messages.hasDeadLetters() { // reasons need the full width
 		messageWidth := w * 2 / 5
 		listWidth := w - messageWidth
 		list := v.renderMessageList(listWidth, h)
 		message := v.renderMessage(messageWidth, h)
 		return component.JoinHorizontal([]int{listWidth, messageWidth}, list, message)
 	}
-	listHeight := max(4, h/2)
+	const fullListHeight, minListHeight, minMessageHeight = 11, 8, 5
+	listHeight := max(h/2, min(fullListHeight, h-minMessageHeight))
+	if listHeight < minListHeight {
+		listHeight = h
+	}
 	return slices.Concat(v.renderMessageList(w, listHeight), v.renderMessage(w, h-listHeight))
 }
 
 type view struct {
 	*Page
-	page.Frame
 	t style.Theme
 	s *data.Snapshot
 }
 
-// renderStats draws the statistics of the open queue in at most h rows.
+func (p *Page) view() view { return view{Page: p, t: p.ctx.Theme, s: p.ctx.Snap} }
+
+// renderStats draws the statistics of the open queue in a frame of w by h cells. They leave room for a list. In a short frame,
+// as beside a result, they have one line, unless they explain a selector.
 func (v view) renderStats(w, h int) []string {
-	age := page.QueuesAgeNote(v.Frame)
+	const minListHeight, shortHeight, usualRows = 4, 18, 4
+	lines := v.renderStatsBox(w)
+	q := v.s.QueueByName(v.name)
+	switch {
+	case h <= minListHeight:
+		return nil
+	case h-len(lines) >= minListHeight && (h > shortHeight || len(lines) != usualRows):
+		return lines
+	}
+	line := " " + v.t.Paint(style.Strong, component.CutMiddle(v.label(), w/3, v.t.Glyphs.Ellipsis))
+	if q != nil {
+		line += fmt.Sprintf("   depth %s   unacknowledged %d%s", component.Grouped(q.Depth), q.Unacked, v.pausedText(q))
+	}
+	return []string{component.Cut(line, w, v.t.Glyphs.Ellipsis)}
+}
+
+func (v view) renderStatsBox(w int) []string {
+	age := page.QueuesAgeNote(v.ctx.Frame)
 	titleWidth := max(8, w-8)
 	if age != "" {
 		titleWidth = max(8, titleWidth-component.Width(age)-3)
@@ -80,15 +100,20 @@ func (v view) renderStats(w, h int) []string {
 	}
 	q := v.s.QueueByName(v.name)
 	if q == nil {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, 3)
 	}
-	lines := v.statsLines(q, w)
-	return box.Render(v.t, lines, w, min(len(lines)+2, h))
+	box.Right = cmp.Or(age, fmt.Sprintf("total enqueued %s, acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)))
+	var details queueDetails
+	if v.messages != nil && v.messages.Hidden() == "" {
+		details = v.messages.details
+	}
+	box.Footer = fmt.Sprintf("unacknowledged %d", q.Unacked) + v.pausedText(q) + v.scheduledText(details.schedules)
+	lines := v.statsLines(q, details.clients, w)
+	return box.Render(v.t, lines, w, len(lines)+2)
 }
 
-// statsLines describes the backlog, the clients and the totals of a queue, for a pane of w cells.
-// If there are selectors to show, they replace the totals.
-func (v view) statsLines(q *data.QueueRow, w int) []string {
+// statsLines describes the backlog and the clients of a queue, for a pane of w cells.
+func (v view) statsLines(q *data.QueueRow, c clients, w int) []string {
 	const maxTrendWidth, figuresWidth = 30, 70
 	trendWidth := min(maxTrendWidth, max(0, w-figuresWidth))
 	backlog := fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s",
@@ -98,22 +123,16 @@ func (v view) statsLines(q *data.QueueRow, w int) []string {
 		component.Short(q.OutRate),
 		page.OldestText(q.Depth, q.OutRate, q.OldestMS),
 		component.Bytes(float64(q.Bytes)))
-	lines := []string{backlog}
-	clients, scheduled := clients{}, ""
-	if !v.showGroups && v.ctx.HiddenList(v.loadedAt) == "" { // they are reloaded only with the messages
-		clients, scheduled = v.clients, v.scheduledText()
+	line := v.clientsLine("consumers", q.Consumers, c.consumers, w-4)
+	if c.known {
+		line = v.clientsLine("producers", len(c.producers), c.producers, w/2-5) + "   "
+		line += v.clientsLine("consumers", q.Consumers, c.consumers, w-4-component.Width(line))
 	}
-	if clients.known {
-		lines = append(lines, v.clientsLine("producers", len(clients.producers), clients.producers, w-4))
+	lines := []string{backlog, line}
+	if q.WaitsForSelector() && len(c.selectors) > 0 && len(v.messages.Rows()) > 0 {
+		lines = append(lines, v.selectorLines(c.selectors, w-4)...)
 	}
-	lines = append(lines,
-		v.clientsLine("consumers", q.Consumers, clients.consumers, w-4),
-		fmt.Sprintf("unacknowledged %d", q.Unacked)+v.pausedText(q)+scheduled)
-	if selectors := v.selectorLines(w - 4); selectors != nil {
-		return append(lines, selectors...)
-	}
-	totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
-	return append(lines, totals)
+	return lines
 }
 
 // clientsLine draws a number of clients, and as many of their names as fit in w cells.
@@ -126,20 +145,15 @@ func (v view) clientsLine(noun string, count int, names []string, w int) string 
 // maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
 const maxSelectorRows = 3
 
-// selectorLines shows the consumers' selectors above the headers of the first listed message. It
-// returns nil unless the selectors may prevent delivery.
-func (v view) selectorLines(w int) []string {
-	if !v.counters.waitsForSelector || len(v.clients.selectors) == 0 || len(v.listedMessages()) == 0 {
-		return nil
-	}
+// selectorLines shows the consumers' selectors above the headers of the first listed message.
+func (v view) selectorLines(selectors []string, w int) []string {
 	wrap := func(label, text string) []string {
 		text = component.Clean(component.Prefix(text, previewBytes))
 		lines := component.WrapHanging(v.t.Paint(style.Warn, label), text, w)
 		return lines[:min(len(lines), maxSelectorRows)]
 	}
-	selectors := wrap("selector      ", strings.Join(v.clients.selectors, "; "))
-	headers := wrap("first message ", v.result.Messages[0].DescribeHeaders(v.clients.selectors))
-	return slices.Concat(selectors, headers)
+	headers := v.messages.Rows()[0].DescribeHeaders(selectors)
+	return slices.Concat(wrap("selector      ", strings.Join(selectors, "; ")), wrap("first message ", headers))
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.
@@ -151,8 +165,8 @@ func (v view) pausedText(q *data.QueueRow) string {
 }
 
 // scheduledText returns the queue's number of scheduled messages and the next delivery time.
-func (v view) scheduledText() string {
-	totals := v.schedules.Counts()
+func (v view) scheduledText(schedules adminapi.SchedulePage) string {
+	totals := schedules.Counts()
 	if len(totals.Destinations) == 0 {
 		if totals.Incomplete {
 			return v.t.Paint(style.Dim, "   scheduled: not counted yet")
@@ -174,83 +188,29 @@ func (v view) scheduledText() string {
 
 // renderMessageList draws the pane with the current page of messages.
 func (v view) renderMessageList(w, h int) []string {
-	keys := "n next  b back  C clients" + v.ctx.IfWritable("  Z pause  M move  D delete  P purge")
-	box := component.Box{
-		Title:  v.messageListTitle(),
-		Focus:  true,
-		Footer: v.t.Paint(style.Dim, keys),
-	}
-	if text := v.ctx.HiddenList(v.loadedAt); text != "" {
-		box.Title = v.t.Paint(style.Strong, "messages")
-		return box.Render(v.t, append([]string{""}, component.Paragraph(v.t, style.Dim, "  ", text, w-6)...), w, h)
-	}
-	if v.err != "" {
-		text := textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)
-		return box.Render(v.t, append([]string{""}, text...), w, h)
-	}
-	if len(v.result.Messages) == 0 && !v.waiting {
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  "+v.noMessagesText())}, w, h)
-	}
-	table := v.messageTable(w)
-	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+	box := v.messages.Box(w)
+	box.Footer = v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge"))
+	return v.messages.Render(box, w, h)
 }
 
-// messageListTitle names the active filters and the page.
-func (v view) messageListTitle() string {
-	title := v.t.Paint(style.Strong, "messages") + v.cursor.MarksNote(v.t)
-	if v.group != nil {
-		title += v.t.Paint(style.Accent, " of group "+v.group.ID)
+// table implements [page.ListSpec.Table]. For dead letters, the origin and the reason replace the size and the state.
+func (l *messageList) table(rows []message, w int) component.Table {
+	deadLetters := l.hasDeadLetters()
+	table := component.Table{Columns: messageColumns(deadLetters, w)}
+	if all := l.Cursor.AllMatches(); all != nil && all.End != nil { // an action on the marks spares later messages
+		table.Marked = func(row int) bool { return rows[row].Precedes(all.End) }
 	}
-	if v.search != "" {
-		title += v.t.Paint(style.Accent, "  search "+v.search)
-	}
-	if v.waiting {
-		return title + v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
-	}
-	position := fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), component.FormatTime(v.s.At, v.loadedAt))
-	return title + v.t.Paint(style.Dim, position)
-}
-
-// noMessagesText says why the current page is empty.
-func (v view) noMessagesText() string {
-	switch {
-	case v.result.Next != "":
-		return "no matches on this page; n searches on, and * marks the matches of all pages"
-	case v.search != "" || v.group != nil:
-		return "no matching messages"
-	}
-	return "the queue is empty"
-}
-
-// messageTable returns the table of the current page for a pane of w cells. For dead letters, the origin
-// and the reason replace the size and the state.
-func (v view) messageTable(w int) component.Table {
-	deadLetters := v.hasDeadLetters()
-	table := component.Table{
-		Columns: messageColumns(deadLetters, w),
-		Cursor:  v.cursor.At,
-		Marked:  v.isMarked,
-		Focus:   true,
-	}
-	for i := range v.result.Messages {
-		m := &v.result.Messages[i]
-		row := v.sequenceAndTimeCells(m)
+	for i := range rows {
+		m := &rows[i].Message
+		cells := []string{l.sequenceText(m), sentText(l.ctx.Snap.At, m)}
 		if deadLetters {
-			row = append(row, originCell(v.letters[i]), component.Clean(v.letters[i].Reason))
+			cells = append(cells, originCell(rows[i].letter), component.Clean(rows[i].letter.Reason))
 		} else {
-			row = append(row, component.Short(float64(m.BodySize)), deliveryState(m))
+			cells = append(cells, component.Short(float64(m.BodySize)), deliveryState(m))
 		}
-		table.Rows = append(table.Rows, append(row, previewBody(m)))
+		table.Rows = append(table.Rows, append(cells, previewBody(m)))
 	}
 	return table
-}
-
-// isMarked reports whether an action on the marks would include the message in a row.
-func (v view) isMarked(row int) bool {
-	if all := v.cursor.AllMatches(); all != nil && all.End != nil {
-		return v.result.Messages[row].Precedes(all.End)
-	}
-	return v.cursor.IsMarked(row)
 }
 
 // messageColumns returns the columns of the message table for a pane of w cells.
@@ -278,23 +238,22 @@ func messageColumns(deadLetters bool, w int) []component.Column {
 
 // sequenceText identifies a message in the list. Each priority has its own sequence, so a page with several
 // priorities shows the references.
-func (p *Page) sequenceText(m *adminapi.Message) string {
-	if slices.ContainsFunc(p.result.Messages, func(other adminapi.Message) bool { return other.Priority != m.Priority }) {
+func (l *messageList) sequenceText(m *adminapi.Message) string {
+	if slices.ContainsFunc(l.Rows(), func(other message) bool { return other.Priority != m.Priority }) {
 		return m.Ref
 	}
 	return component.Grouped(m.Sequence)
 }
 
-// sequenceAndTimeCells returns the first two cells of a message.
-func (v view) sequenceAndTimeCells(m *adminapi.Message) []string {
-	sequence := v.sequenceText(m)
+// sentText returns the text of a message's SENT column.
+func sentText(now time.Time, m *adminapi.Message) string {
 	switch sent := m.Timestamp.Time(); {
 	case m.Timestamp == 0:
-		return []string{sequence, "-"}
-	case component.SameDay(v.s.At, sent):
-		return []string{sequence, component.FormatMillis(v.s.At, sent)}
+		return "-"
+	case component.SameDay(now, sent):
+		return component.FormatMillis(now, sent)
 	default:
-		return []string{sequence, component.FormatTime(v.s.At, sent)}
+		return component.FormatTime(now, sent)
 	}
 }
 
@@ -327,35 +286,56 @@ func (v view) renderMessage(w, h int) []string {
 		Pad:    true,
 		Footer: v.t.Paint(style.Dim, "v format  ←→ scroll"),
 	}
-	m, ok := v.selectedMessage()
-	if !ok || h < 3 {
+	m, state, ok := v.messages.reading()
+	if !ok {
 		var lines []string
-		if len(v.listedMessages()) > 0 {
+		if len(v.messages.Rows()) > 0 {
 			lines = []string{v.t.Paint(style.Dim, "no message is selected")}
 		}
-		return box.Render(v.t, lines, w, max(0, h))
+		return box.Render(v.t, lines, w, h)
 	}
-	box.Title = v.t.Paint(style.Strong, "message ") + component.CutMiddle(m.ID, w-24, v.t.Glyphs.Ellipsis)
-	letter := v.letters[v.cursor.At]
-	lines := v.messageLines(m, letter, box.Inner(w))
-	return box.Render(v.t, component.Scrolled(&v.scroll, lines, h-2), w, h)
-}
-
-// messageLines describes a message in lines of w cells: the cause of a dead letter, the replication
-// state, the properties, the headers and the body.
-func (v view) messageLines(m adminapi.Message, letter dlq.Letter, w int) []string {
-	var lines []string
-	isDeadLetter := letter.Kind != dlq.Unknown
-	if isDeadLetter {
-		lines = v.failureLines(letter, m.Header(dlq.HeaderCause), w)
+	box.Title += " " + component.CutMiddle(m.ID, w-24-len(state), v.t.Glyphs.Ellipsis)
+	if state != "" {
+		box.Title += "  " + v.t.Paint(style.Warn, state)
+		box.Alarm = style.Warn
 	}
-	lines = append(lines, v.replicationLines(m)...)
-	lines = append(lines, v.propertiesLine(m))
-	lines = append(lines, v.headerLines(m, isDeadLetter)...)
-	lines = append(lines, "")
-	lines = append(lines, v.bodyLines(m, w)...)
+	lines := v.messageLines(m, state == stateGone, box.Inner(w))
+	headers := v.headerLines(m.Message, m.letter.Kind != dlq.Unknown)
+	const spaciousHeight = 10
+	if h >= spaciousHeight {
+		lines = slices.Concat(lines, headers, []string{""})
+	} else { // leave room for the body
+		lines = append(lines, joinToWidth(headers, box.Inner(w))...)
+	}
+	lines = append(lines, v.bodyLines(m.Message, box.Inner(w))...)
 	if m.Truncated {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
+	}
+	return box.Render(v.t, component.Scrolled(&v.messages.scroll, lines, h-2), w, h)
+}
+
+// messageLines describes a message in lines of w cells: the cause of a dead letter, the replication state and the properties.
+func (v view) messageLines(m message, gone bool, w int) (lines []string) {
+	if m.letter.Kind != dlq.Unknown {
+		lines = v.failureLines(m.letter, m.Header(dlq.HeaderCause), w)
+	}
+	facts := v.replicationFacts(m.Message)
+	if gone {
+		facts = []string{v.t.Paint(style.Warn, "This message is gone from the queue.")}
+		m.Unacked = false
+	}
+	return append(lines, joinToWidth(append(facts, v.propertiesLine(m.Message)), w)...)
+}
+
+// joinToWidth puts as many texts on each line as fit in w cells.
+func joinToWidth(texts []string, w int) (lines []string) {
+	const gap = "   "
+	for _, text := range texts {
+		if last := len(lines) - 1; last >= 0 && component.Width(lines[last]+gap+text) <= w {
+			lines[last] += gap + text
+		} else {
+			lines = append(lines, text)
+		}
 	}
 	return lines
 }
@@ -393,13 +373,13 @@ func (v view) headerLines(m adminapi.Message, isDeadLetter bool) []string {
 	return lines
 }
 
-// replicationLines shows a message's log position, its commit state and the nodes that store it.
-func (v view) replicationLines(m adminapi.Message) []string {
+// replicationFacts shows a message's log position, its commit state and the nodes that store it.
+func (v view) replicationFacts(m adminapi.Message) []string {
 	position := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
 	if v.s.Commit > m.Position {
 		position += v.t.Paint(style.Good, " committed")
 	}
-	storedOn := v.t.Paint(style.Dim, "stored on   ")
+	storedOn := v.t.Paint(style.Dim, "stored on")
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		switch {

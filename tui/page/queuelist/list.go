@@ -103,16 +103,13 @@ func (l *List) Selection(s *data.Snapshot) func() (description, text string) {
 	return func() (string, string) { return "the queue name", data.QueueLabel(l.Selected(s)) }
 }
 
-// Move moves the cursor. The visible argument is the number of rows per page.
-func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
-	l.refreshRows(s)
-	l.cursor.Move(move, len(l.rows.shown), visible)
-	l.chosen = true
-}
-
-// Update handles [page.FilterMsg], [page.FindMsg] and [page.SortMsg] for the screen that owns the list.
+// Update handles [page.MoveMsg], [page.FilterMsg], [page.FindMsg] and [page.SortMsg] for the screen that owns the list.
 func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
+	case page.MoveMsg:
+		l.refreshRows(ctx.Snap)
+		l.cursor.Move(msg, len(l.rows.shown), max(1, ctx.H-3))
+		l.chosen = true
 	case page.FilterMsg:
 		l.filter = component.NewPattern(string(msg))
 		l.resetCursor()

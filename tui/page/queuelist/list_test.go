@@ -60,7 +60,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	f := frame(s, 80, 20)
 	ctx := &page.Context{Frame: f}
 	first := func() int {
-		l.Move(page.Top, s, 10)
+		l.Update(ctx, page.Top)
 		var n int
 		_, err := fmt.Sscanf(l.Selected(s)[len(l.Selected(s))-10:], "%d", &n)
 		require.NoError(t, err)

@@ -39,7 +39,7 @@ func TestFailedReloadKeepsStaleList(t *testing.T) {
 	queues := &pagetest.Queues{}
 	d := start(t, queues, 80, 24).Send(page.SnapshotMsg{})
 	queues.Err = errors.New("no leader")
-	require.Contains(t, d.Send("r").View(), "stale: no leader")
+	require.Contains(t, d.Send("r").View(), "Cannot update the list: no leader")
 	require.Contains(t, d.View(), "prices.eur")
 }
 

@@ -10,79 +10,14 @@ import (
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
-	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// View implements [tea.Model].
-func (m *model) View() string {
-	t := m.ctx.Theme
-	w, h := m.ctx.W, m.ctx.H
-	box := component.Box{Title: t.Paint(style.Strong, "topics"), Focus: true}
-	if m.filter != "" {
-		box.Title += t.Paint(style.Accent, "  /"+m.filter)
-	}
-	if text := m.placeholder(); text != "" {
-		lines := append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...)
-		return page.JoinLines(box.Render(t, lines, w, h))
-	}
-
-	box.Right = component.Grouped(uint64(len(m.rows)))
-	if m.err != nil {
-		cause := component.Cut(component.Clean(m.err.Error()), max(8, w-40), t.Glyphs.Ellipsis)
-		box.Right = t.Paint(style.Warn, "stale: "+cause)
-	}
-	if age := m.reload.AgeNote(t, m.ctx.Snap.At); age != "" {
-		box.Title += "  " + age
-	}
-	return page.JoinLines(m.renderPanes(box, w, h))
-}
-
-// renderPanes draws the table of topics in box and, if there is room, the subscriptions below it.
-func (m *model) renderPanes(box component.Box, w, h int) []string {
-	t := m.ctx.Theme
-	const minHeightWithDetails = 12
-	if h < minHeightWithDetails {
-		return box.Render(t, m.renderTable(w-2, h-2), w, h)
-	}
-	const borderAndHeader = 3
-	minDetailsHeight := max(7, h/3)
-	listHeight := min(len(m.rows)+borderAndHeader, h-minDetailsHeight)
-	list := box.Render(t, m.renderTable(w-2, listHeight-2), w, listHeight)
-	return append(list, m.renderDetails(w, h-listHeight)...)
-}
-
-// placeholder returns the text that replaces an empty table, or "" if there are rows.
-func (m *model) placeholder() string {
-	glyphs := m.ctx.Theme.Glyphs
-	switch {
-	case m.ctx.Queues == nil:
-		return noAccess
-	case m.reload.Hidden(m.ctx) != "":
-		return m.reload.Hidden(m.ctx)
-	case len(m.rows) > 0:
-		return ""
-	case m.err != nil:
-		return glyphs.Down + " " + component.Clean(m.err.Error())
-	case !m.loaded:
-		return "loading" + glyphs.Ellipsis
-	case len(m.all) > 0:
-		return "no matching topics"
-	}
-	return "No topics. A topic appears when a client subscribes or sends to a destination such as /topic/prices."
-}
-
-// renderTable draws the header and the visible rows in w by h cells.
-func (m *model) renderTable(w, h int) []string {
-	visibleRows := h - 1 // without the header
-	first := component.Scroll(m.cursor.Position(), visibleRows, len(m.rows))
+func (m *model) table(list []adminapi.Topic, _ int) component.Table {
 	numberColumn := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}
 	table := component.Table{
-		Cursor: m.cursor.At - first,
-		Focus:  true,
-		Dim:    m.err != nil || m.reload.Overdue(m.ctx.Snap.At),
 		Columns: []component.Column{
 			{Title: "TOPIC", Distinct: component.CutMiddle},
 			numberColumn("SUBS"),
@@ -94,11 +29,10 @@ func (m *model) renderTable(w, h int) []string {
 			numberColumn("DELIVERED"),
 		},
 	}
-	end := max(first, min(len(m.rows), first+visibleRows))
-	for _, topic := range m.rows[first:end] {
+	for _, topic := range list {
 		table.Rows = append(table.Rows, m.topicRow(topic))
 	}
-	return table.Render(m.ctx.Theme, w, h)
+	return table
 }
 
 // topicRow returns the cells of a topic. If the topic drops messages, its name and that count are highlighted.
@@ -142,28 +76,20 @@ func (m *model) isDropping(topic adminapi.Topic) bool {
 	return topic.LastDrop != nil && m.ctx.Snap.LeaderTime().Sub(topic.LastDrop.At) < recentDrop
 }
 
-// renderDetails draws the last drop and the subscriptions of the selected topic. The subscriptions
-// with the most dropped messages and the largest backlog come first.
-func (m *model) renderDetails(w, h int) []string {
+// details describes the last drop and the subscriptions of a topic. They take the rows that the table leaves, and at least
+// a third of the screen.
+func (m *model) details(topic adminapi.Topic, w int) []string {
+	const otherRows = 4 // the border, the header of the table and a blank line
 	t := m.ctx.Theme
-	topic, ok := page.Selected(&m.cursor, m.rows)
-	if !ok {
-		box := component.Box{Title: t.Paint(style.Strong, "subscriptions")}
-		return box.Render(t, []string{t.Paint(style.Dim, "  no topic is selected")}, w, h)
-	}
-	name := component.CutMiddle(escape.Name(topic.Name), max(8, w-26), t.Glyphs.Ellipsis)
-	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + name}
-
-	lines := m.lastDropLines(topic, w-6)
 	list := m.subscriptionsOf(topic)
+	name := component.CutMiddle(escape.Name(topic.Name), max(8, w-26), t.Glyphs.Ellipsis)
+	heading := t.Paint(style.Strong, "subscriptions of ") + name + t.Paint(style.Dim, "  "+component.Grouped(uint64(len(list))))
+	lines := append([]string{heading}, m.lastDropLines(topic, w)...)
 	if len(list) == 0 {
-		lines = append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded"))
-		return box.Render(t, lines, w, h)
+		return append(lines, t.Paint(style.Dim, "no subscriptions; messages sent to this topic are discarded"))
 	}
-	box.Right = component.Grouped(uint64(len(list)))
-	table := subscriptionTable(list[:min(len(list), h)], w)
-	lines = append(lines, table.Render(t, w-2, h-2-len(lines))...)
-	return box.Render(t, lines, w, h)
+	h := max(2, m.ctx.H/3-len(lines), m.ctx.H-otherRows-len(m.Rows())-len(lines))
+	return append(lines, subscriptionTable(list[:min(len(list), h)], w).Render(t, w, h)...)
 }
 
 // lastDropLines describes the last dropped message of a topic, wrapped at w cells. It returns nil if there is none.
@@ -178,7 +104,7 @@ func (m *model) lastDropLines(topic adminapi.Topic, w int) []string {
 	}
 	age := textfmt.Age(m.ctx.Snap.LeaderTime(), drop.At)
 	text := fmt.Sprintf("Last drop %s ago, for %s: %s.", age, cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
-	return component.Paragraph(m.ctx.Theme, role, "  ", component.Clean(text), w)
+	return component.Paragraph(m.ctx.Theme, role, "", component.Clean(text), w)
 }
 
 // subscriptionTable returns the table of subscriptions for a pane of w cells.

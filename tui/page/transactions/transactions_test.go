@@ -1,4 +1,4 @@
-package queue
+package transactions
 
 import (
 	"testing"
@@ -17,18 +17,17 @@ func TestAgeOfTransactionUsesTheClockOfTheLeader(t *testing.T) {
 	leader.SeenAt = ctx.Live.At
 	leader.Status.Now = ctx.Live.At.Add(5 * time.Hour)
 	prepared := leader.Status.Now.Add(-20 * time.Minute)
-	d := &transactionsDialog{listDialog: listDialog{owner: &Page{ctx: ctx}}}
-	d.list = []adminapi.Transaction{{Prepared: adminapi.UnixMilli(prepared.UnixMilli())}}
-	require.Regexp(t, "^20m", d.transactionTable().Rows[0][1])
+	list := []adminapi.Transaction{{Prepared: adminapi.UnixMilli(prepared.UnixMilli())}}
+	require.Regexp(t, "^20m", open(ctx, page.Link{}).table(list, 78).Rows[0][1])
 }
 
 func TestOnlyTheSelectedTransactionIsResolved(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	q := &pagetest.Queues{}
 	d.Context.Queues = q
-	open := page.OpenMsg{View: "transaction"}
+	open := page.OpenMsg{}
 	require.Contains(t, d.Send(open, "c").View(), "commit transaction 1:aa:01?")
-	require.Contains(t, d.Send("n", "down", "b").View(), "roll back transaction 1:bb:02?")
+	require.Contains(t, d.Send("n", page.Down, "b").View(), "roll back transaction 1:bb:02?")
 	d.Send("y")
 	d.Send(open, "c", "y")
 	require.Equal(t, []string{"resolve 1:bb:02 commit=false", "resolve 1:aa:01 commit=true"}, q.Calls)
