@@ -69,6 +69,7 @@ func (r QueueResult) EndsSet() bool {
 }
 
 // NotAttempted returns the result for a queue that was left unchanged, because the operation on its set had ended.
+// It has the code CodeRefused, and follows the error that has ended the set.
 func NotAttempted(queue string) QueueResult {
 	return QueueResult{Queue: queue, Progress: Progress{Error: &Error{Code: CodeRefused, Message: "not attempted after an earlier error"}}}
 }

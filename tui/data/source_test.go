@@ -125,7 +125,12 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 	mux.HandleFunc("DELETE /v1/blocks/{id}", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
+		before := len(n.blocks)
 		n.blocks = slices.DeleteFunc(n.blocks, func(b adminapi.Block) bool { return fmt.Sprint(b.ID) == r.PathValue("id") })
+		if len(n.blocks) == before {
+			w.WriteHeader(http.StatusNotFound)
+			_ = json.NewEncoder(w).Encode(adminapi.Error{Code: adminapi.CodeNotFound, Message: "no such block"})
+		}
 	})
 	mux.HandleFunc("POST /", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
@@ -517,11 +522,11 @@ func TestAttachedActionsUseAdminAPI(t *testing.T) {
 	require.Empty(t, ns[1].posts)
 }
 
-func TestUnblockLeavesAnotherBlockWithTheSameID(t *testing.T) {
+func TestUnblockCountsTheBlocksThatHaveEnded(t *testing.T) {
 	ns, cfg := threeNodes(t)
 	src, wait := watch(t, cfg)
 	ended := adminapi.Block{ID: 1, Remote: "10.0.0.1:1", ClientID: "shop"} // a block of an earlier leader
-	other := adminapi.Block{ID: 1, Remote: "10.0.0.2:2", ClientID: "bank"}
+	other := adminapi.Block{ID: 3, Remote: "10.0.0.2:2", ClientID: "bank"}
 	active := adminapi.Block{ID: 2, Remote: "10.0.0.3:3", ClientID: "mail"}
 	ns[0].set(func(n *fakeNode) { n.blocks = []adminapi.Block{other, active} })
 

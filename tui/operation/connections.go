@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -23,7 +22,7 @@ func Disconnect(targets, everyone []adminapi.Connection, blockFor time.Duration)
 	var text []string
 	if len(targets) > 1 {
 		shared := sharedFilter(targets)
-		subject = textfmt.Count(len(targets), noun) + describeFilter(shared)
+		subject = textfmt.Count(len(targets), noun) + shared.Describe()
 		text = examples(targets, describeConnection)
 		if flags := filterFlags(shared); flags != nil && countMatches(everyone, shared) == len(targets) {
 			command = Command{name: command.name, flags: flags}
@@ -37,48 +36,20 @@ func Disconnect(targets, everyone []adminapi.Connection, blockFor time.Duration)
 		text = append(text, "Most clients reconnect immediately.")
 	}
 	run := func(ctx context.Context, admin *adminapi.Client, report Report) Result {
-		list, err := disconnectOpen(ctx, admin, targets, blockFor, report.countItems(len(targets), noun))
-		r := tallyOf(list, noun, describeConnection).result(ctx, "disconnected", err)
-		closed := len(list.Items(sets.Done))
+		list, err := sets.Disconnect(ctx, admin, targets, blockFor, report.countItems(len(targets), noun))
+		t := tallyOf(list, noun, describeConnection)
+		r := t.result(ctx, "disconnected", err)
+		closed := list.Count(sets.Done)
 		if closed == len(targets) {
 			r.Summary = "disconnected " + subject
 		}
 		if blockFor > 0 && closed > 0 {
 			r.Summary += "; blocked for " + textfmt.CoarseDuration(blockFor)
 		}
-		if gone := list.Items(sets.Gone); gone != nil {
-			r.Left = append(r.Left, "Had already ended, and may reconnect: "+countAndName(mapped(gone, describeConnection), noun)+".")
-		}
+		r.Left = append(r.Left, t.describe("Had already ended, and may reconnect:", sets.Gone)...)
 		return r
 	}
 	return &Plan{Title: "disconnect " + subject, Text: text, Command: command, Subject: strconv.Itoa(len(targets)), Run: run}
-}
-
-// disconnectOpen is like [sets.Disconnect], but first checks that the leader lists each target. A new leader reuses the IDs.
-func disconnectOpen(
-	ctx context.Context, admin *adminapi.Client, targets []adminapi.Connection, blockFor time.Duration, report func(adminapi.SetProgress),
-) (list sets.Outcomes[adminapi.Connection], ended error) {
-	present, err := admin.Connections(ctx, "")
-	remotes := make(map[uint64]string, len(present))
-	for _, c := range present {
-		remotes[c.ID] = c.Remote
-	}
-	var open []adminapi.Connection
-	for _, c := range targets {
-		switch {
-		case err != nil:
-			list = append(list, sets.Outcome[adminapi.Connection]{Item: c, State: sets.NotAttempted})
-		case remotes[c.ID] != c.Remote:
-			list = append(list, sets.Outcome[adminapi.Connection]{Item: c, State: sets.Gone})
-		default:
-			open = append(open, c)
-		}
-	}
-	if err != nil {
-		return list, err
-	}
-	closed, ended := sets.Disconnect(ctx, admin, open, blockFor, report)
-	return append(closed, list...), ended
 }
 
 func describeConnection(c adminapi.Connection) string {
@@ -106,17 +77,6 @@ func countMatches(list []adminapi.Connection, f sets.ConnectionFilter) (n int) {
 		}
 	}
 	return n
-}
-
-// describeFilter names a filter, as in " of login shop from 10.0.0.7".
-func describeFilter(f sets.ConnectionFilter) (text string) {
-	if f.User != "" {
-		text = " of login " + escape.Text(f.User)
-	}
-	if f.Host.IsValid() {
-		text += fmt.Sprint(" from ", f.Host)
-	}
-	return text
 }
 
 // filterFlags returns the flags of a filter, or nil if it matches everything.

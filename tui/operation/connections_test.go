@@ -35,17 +35,15 @@ func TestCommandOfADisconnectionSelectsNoOtherConnection(t *testing.T) {
 }
 
 func TestDisconnectClosesOnlyTheConnectionsThatItHasShown(t *testing.T) {
-	// run runs a plan on a leader with the given connections, which fails to list them if there are none.
-	run := func(plan *Plan, present ...adminapi.Connection) (result Result, closed []string) {
+	// run runs a plan on a leader that refuses the disconnection of the first connection with a code, unless that is "".
+	run := func(plan *Plan, code string) (result Result, closed []string) {
 		respond := func(r *http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
-			switch {
-			case r.Method == http.MethodDelete:
-				closed = append(closed, path.Base(r.URL.Path)+" for "+r.URL.Query().Get("keep_out_ms"))
-			case present == nil:
-				w.WriteHeader(http.StatusForbidden)
-			default:
-				require.NoError(t, json.NewEncoder(w).Encode(present))
+			if id := path.Base(r.URL.Path); id != "1" || code == "" {
+				closed = append(closed, id+" for "+r.URL.Query().Get("keep_out_ms"))
+			} else {
+				w.WriteHeader(http.StatusConflict)
+				require.NoError(t, json.NewEncoder(w).Encode(adminapi.Error{Code: code, Message: "refused"}))
 			}
 			return w.Result(), nil
 		}
@@ -54,18 +52,17 @@ func TestDisconnectClosesOnlyTheConnectionsThatItHasShown(t *testing.T) {
 		return result, closed
 	}
 	all := testConnections
-	result, closed := run(Disconnect(all[:2], all, 0), all...)
+	result, closed := run(Disconnect(all[:2], all, 0), "")
 	require.Equal(t, []string{"1 for ", "2 for "}, closed)
-	require.Equal(t, "disconnected 2 connections of login shop from 10.0.0.7", result.String())
+	require.Equal(t, `disconnected 2 connections of user "shop" from 10.0.0.7`, result.String())
 
 	plan := Disconnect(all[:2], all, time.Second)
-	reused := adminapi.Connection{ID: 1, Remote: "10.0.0.9:9"}
-	result, closed = run(plan, reused, all[1])
+	result, closed = run(plan, adminapi.CodeNotFound)
 	require.Equal(t, []string{"2 for 1000"}, closed)
 	require.Regexp(t, `^incomplete: disconnected 1 of 2 connections .*; blocked for 1s. Had already ended`, result.String())
 
-	result, closed = run(plan)
+	result, closed = run(plan, adminapi.CodeNotLeader)
 	require.Empty(t, closed)
-	require.Regexp(t, `^incomplete: disconnected 0 of 2 connections. The action ended early: .* Not attempted: 2`, result.String())
+	require.Regexp(t, `^incomplete: disconnected 0 of 2 connections. The action ended early: .* Failed: 1 .* Not attempted: 1`, result.String())
 	require.False(t, result.Changed)
 }

@@ -58,8 +58,7 @@ func DeleteSchedules(find func(context.Context, Report) ([]adminapi.Schedule, er
 			Subject: subjectOf(ids),
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 				list, err := sets.DeleteScheduleIDs(ctx, admin, mapped(ids, escape.ParseName), report.countItems(len(ids), noun))
-				id := func(f adminapi.ScheduleFilter) string { return escape.Argument(f.ID) }
-				return tallyOf(list, noun, id).result(ctx, "deleted", err)
+				return tallyOf(list, noun, escape.Argument).result(ctx, "deleted", err)
 			},
 		}, nil
 	}

@@ -71,14 +71,15 @@ func (j job) preview(ctx context.Context, admin *adminapi.Client, report Report)
 	if err != nil {
 		return nil, err
 	}
-	affected := slices.DeleteFunc(slices.Clone(plan.Results), func(r adminapi.QueueResult) bool {
-		return r.Error != nil || j.action != sets.Delete && r.Done == 0
+	changes := slices.DeleteFunc(slices.Clone(plan.Outcomes), func(o sets.Outcome[adminapi.QueueResult]) bool {
+		return o.State != sets.Done || j.action != sets.Delete && o.Item.Done == 0
 	})
+	affected, sum := changes.Items(sets.Done), sets.Sum(changes)
 	if len(affected) == 0 {
-		return nil, j.explainNoEffect(plan.Results)
+		return nil, j.explainNoEffect(plan.Outcomes)
 	}
 
-	question := j.question(plan, affected)
+	question := j.question(plan, affected, sum)
 	if j.action == sets.Move {
 		text, err := j.describeTargets(ctx, admin, report, affected, existing)
 		if err != nil {
@@ -88,8 +89,8 @@ func (j job) preview(ctx context.Context, admin *adminapi.Client, report Report)
 	}
 	question.Text = append(question.Text, j.notes...)
 	question.Run = func(ctx context.Context, admin *adminapi.Client, report Report) Result {
-		results, err := plan.Run(ctx, admin, j.countProgress(report, affected.Sum().Done))
-		return j.result(ctx, plan, results, err)
+		list, err := plan.Run(ctx, admin, j.countProgress(report, sum.Done))
+		return j.result(ctx, plan, list, err)
 	}
 	return question, nil
 }
@@ -118,7 +119,7 @@ func findPattern(queues []string, existing []adminapi.Queue) string {
 }
 
 // countProgress returns the function that reports the progress. total is the expected number of messages, or 0.
-func (j job) countProgress(report Report, total uint64) func(adminapi.SetProgress) {
+func (j job) countProgress(report Report, total uint64) sets.Report {
 	return func(p adminapi.SetProgress) {
 		text := textfmt.Count(p.Messages, "message")
 		if total > 0 {
@@ -132,22 +133,22 @@ func (j job) countProgress(report Report, total uint64) func(adminapi.SetProgres
 }
 
 // explainNoEffect returns the reason why the job would change nothing.
-func (j job) explainNoEffect(preview sets.Results) error {
-	for _, r := range preview {
+func (j job) explainNoEffect(preview sets.QueueOutcomes) error {
+	for _, o := range preview {
 		switch {
-		case r.Error != nil:
-			return fmt.Errorf("%s: %w", destination.DisplayQueue(r.Queue), r.Error)
-		case r.Kept > 0:
-			return errors.New(describeKept(preview))
+		case o.Err != nil:
+			return fmt.Errorf("%s: %w", nameOf(o.Item), o.Err)
+		case o.Item.Kept > 0:
+			return errors.New(strings.Join(describeKept(preview), " "))
 		}
 	}
 	return errors.New("there is no message to " + j.verb)
 }
 
-// question returns the plan without its Run. affected holds the results of the queues that the job would change.
-func (j job) question(plan *sets.Plan, affected sets.Results) *Plan {
-	names := mapped(affected, func(r adminapi.QueueResult) string { return destination.DisplayQueue(r.Queue) })
-	sum := affected.Sum()
+// question returns the plan without its Run. affected holds the results of the queues that the job would change, and sum
+// their counts.
+func (j job) question(plan *sets.Plan, affected []adminapi.QueueResult, sum adminapi.QueueResult) *Plan {
+	names := mapped(affected, nameOf)
 	p := &Plan{
 		Title:   fmt.Sprintf("%s %s from %s%s", j.verb, textfmt.Count(sum.Done, "message"), nameOrCount(names, "queue"), j.target()),
 		Command: j.commandFor(affected),
@@ -159,16 +160,10 @@ func (j job) question(plan *sets.Plan, affected sets.Results) *Plan {
 	case j.isSubset():
 		p.Text = withRest(mapped(plan.Matches, describeMatch), sum.Done)
 	default:
-		p.Text = examples(affected, func(r adminapi.QueueResult) string {
-			return destination.DisplayQueue(r.Queue) + ": " + describeContents(r)
-		})
+		p.Text = examples(affected, func(r adminapi.QueueResult) string { return nameOf(r) + ": " + sets.DescribeContents(r) })
 	}
 	if j.action == sets.Delete {
-		p.Title = "delete " + nameOrCount(names, "queue") + " with " + describeContents(sum)
-	}
-	p.Text = append(p.Text, tallyOfQueues(plan.Results).skipped()...)
-	if kept := describeKept(plan.Results); kept != "" {
-		p.Text = append(p.Text, kept+".")
+		p.Title = "delete " + nameOrCount(names, "queue") + " with " + sets.DescribeContents(sum)
 	}
 	later := "Messages that arrive from now on are kept."
 	if j.End != nil {
@@ -177,7 +172,7 @@ func (j job) question(plan *sets.Plan, affected sets.Results) *Plan {
 	if j.action != sets.Move {
 		later = "Deletion is permanent. " + later
 	}
-	p.Text = append(p.Text, later)
+	p.Text = slices.Concat(p.Text, tallyOf(plan.Outcomes, "queue", nameOf).skipped(), describeKept(plan.Outcomes), []string{later})
 	return p
 }
 
@@ -190,7 +185,7 @@ func (j job) target() string {
 }
 
 // commandFor returns the command that changes the affected queues.
-func (j job) commandFor(affected sets.Results) Command {
+func (j job) commandFor(affected []adminapi.QueueResult) Command {
 	c := Command{
 		name:     j.command,
 		operands: mapped(affected, func(r adminapi.QueueResult) string { return destination.QueueArgument(r.Queue) }),
@@ -214,7 +209,7 @@ func (j job) commandFor(affected sets.Results) Command {
 
 // describeTargets returns the sentences that name the origins of a retry, and the queues that a move would create.
 func (j job) describeTargets(
-	ctx context.Context, admin *adminapi.Client, report Report, affected sets.Results, existing []adminapi.Queue,
+	ctx context.Context, admin *adminapi.Client, report Report, affected []adminapi.QueueResult, existing []adminapi.Queue,
 ) (text []string, err error) {
 	targets := []string{j.to}
 	if j.to == "" {
@@ -232,64 +227,35 @@ func (j job) describeTargets(
 	return text, err
 }
 
-// describeContents counts the messages and the scheduled messages of a result.
-func describeContents(r adminapi.QueueResult) string {
-	text := textfmt.Count(r.Done, "message")
-	if r.SchedulesDeleted > 0 {
-		text += " and " + textfmt.Count(r.SchedulesDeleted, "scheduled message")
-	}
-	return text
-}
+func nameOf(r adminapi.QueueResult) string { return destination.DisplayQueue(r.Queue) }
 
-// describeKept says how many selected messages a job skips, and why. It returns "" if there are none.
-func describeKept(results sets.Results) string {
-	sum := results.Sum()
-	if sum.Kept == 0 {
-		return ""
+// describeKept returns the sentences on the selected messages that a job leaves, or nil if there are none.
+func describeKept(list sets.QueueOutcomes) []string {
+	switch sum := sets.Sum(list).Progress; {
+	case sum.Unacked > 0:
+		return []string{sets.DescribeKept(sum) + " To include them, pause the queue and disconnect its consumers."}
+	case sum.Kept > 0:
+		return []string{sets.DescribeKept(sum)}
 	}
-	text := "Skipped: " + textfmt.Count(sum.Kept, "message")
-	if i := slices.IndexFunc(results, func(r adminapi.QueueResult) bool { return r.Reason != "" }); i >= 0 {
-		text += ", because " + results[i].Reason
-	}
-	if sum.Unacked > 0 {
-		text += "; to include them, pause the queue and disconnect its consumers"
-	}
-	return text
-}
-
-// tallyOfQueues sorts the queues of a job by their outcome.
-func tallyOfQueues(results sets.Results) tally {
-	outcomes := mapped(results, func(r adminapi.QueueResult) sets.Outcome[string] {
-		o := sets.Outcome[string]{Item: r.Queue, State: sets.Failed, Err: r.Error}
-		switch {
-		case r.Error == nil:
-			o.State = sets.Done
-		case r.Error.Message == adminapi.NotAttempted("").Error.Message:
-			o.State = sets.NotAttempted
-		case r.Error.Code == adminapi.CodeNoQueue:
-			o.State = sets.Gone
-		case sets.IsInDoubt(r.Error):
-			o.State = sets.InDoubt
-		}
-		return o
-	})
-	return tallyOf(outcomes, "queue", destination.DisplayQueue)
+	return nil
 }
 
 // result describes the run of a plan.
-func (j job) result(ctx context.Context, plan *sets.Plan, results sets.Results, ended error) Result {
-	if results == nil {
-		results = mapped(j.Queues, adminapi.NotAttempted)
+func (j job) result(ctx context.Context, plan *sets.Plan, list sets.QueueOutcomes, ended error) Result {
+	if list == nil {
+		list = mapped(j.Queues, func(queue string) sets.Outcome[adminapi.QueueResult] {
+			return sets.Outcome[adminapi.QueueResult]{Item: adminapi.QueueResult{Queue: queue}, State: sets.NotAttempted}
+		})
 	}
-	t := tallyOfQueues(results)
-	r := t.result(ctx, j.past, ended)
-	sum := results.Sum()
-	r.Changed = sum.Done > 0 || results.InDoubt() || r.Changed && j.action == sets.Delete
-	count := describeContents(sum)
-	if planned := plan.Results.Sum().Done; sum.Done < planned && j.action != sets.Delete {
+	r := tallyOf(list, "queue", nameOf).result(ctx, j.past, ended)
+	sum, inDoubt := sets.Sum(list), list.Count(sets.InDoubt) > 0
+	r.Changed = sum.Done > 0 || inDoubt || r.Changed && j.action == sets.Delete
+	r.Left = append(r.Left, describeKept(list)...)
+	count := sets.DescribeContents(sum)
+	if planned := sets.Sum(plan.Outcomes).Done; sum.Done < planned && j.action != sets.Delete {
 		count = fmt.Sprintf("%d of %s", sum.Done, textfmt.Count(planned, "message"))
 	}
-	if results.InDoubt() {
+	if inDoubt {
 		count = "at least " + count
 		r.Recheck = j.recheck(plan)
 	}
@@ -299,15 +265,12 @@ func (j job) result(ctx context.Context, plan *sets.Plan, results sets.Results, 
 		queues := mapped(j.Queues, destination.DisplayQueue)
 		from := countAndName(queues, "queue")
 		if len(queues) == 1 {
-			from, r.End = nameOrCount(queues, "queue"), plan.Results[0].End
+			from, r.End = nameOrCount(queues, "queue"), plan.Outcomes[0].Item.End
 		}
 		r.Summary = j.past + " " + count + j.condition() + " from " + from + j.target()
 	}
 	if j.pattern != "" {
 		r.Summary += "; pattern " + escape.Name(j.pattern)
-	}
-	if kept := describeKept(results); kept != "" {
-		r.Left = append(r.Left, kept+".")
 	}
 	return r
 }
@@ -315,30 +278,23 @@ func (j job) result(ctx context.Context, plan *sets.Plan, results sets.Results, 
 // recheck returns the value of [Result.Recheck]. It previews the plan again.
 func (j job) recheck(plan *sets.Plan) func(context.Context, *adminapi.Client) (string, error) {
 	return func(ctx context.Context, admin *adminapi.Client) (string, error) {
-		results, err := plan.Run(ctx, admin.Preview(), nil)
+		list, err := plan.Run(ctx, admin.Preview(), nil)
 		if err != nil {
 			return "", err
 		}
 		if j.action != sets.Delete {
-			sum, before := results.Sum(), plan.Results.Sum()
+			sum, before := sets.Sum(list), sets.Sum(plan.Outcomes)
 			selected := textfmt.Count(before.Done+before.Unacked, "selected message")
 			return fmt.Sprintf("Still in place: %d of the %s.", sum.Done+sum.Unacked, selected), nil
 		}
-		var left []string
-		contents := " with " + describeContents(results.Sum())
-		for _, r := range results {
-			if r.Error != nil && r.Error.Code == adminapi.CodeNoQueue {
-				continue
-			}
-			left = append(left, destination.DisplayQueue(r.Queue))
-			if r.Error != nil { // a refused preview counts no messages
-				contents = ""
-			}
-		}
-		if left == nil {
+		left := mapped(list.Items(sets.Done, sets.Failed), nameOf)
+		if len(left) == 0 {
 			return "All selected queues are gone.", nil
 		}
-		gone := textfmt.Count(len(results)-len(left), "queue")
-		return fmt.Sprintf("Gone: %s. Still there: %s%s.", gone, countAndName(left, "queue"), contents), nil
+		text := fmt.Sprintf("Gone: %s. Still there: %s", textfmt.Count(list.Count(sets.Gone), "queue"), countAndName(left, "queue"))
+		if list.Count(sets.Failed) == 0 { // a refused preview counts no messages
+			text += " with " + sets.DescribeContents(sets.Sum(list))
+		}
+		return text + ".", nil
 	}
 }

@@ -201,16 +201,16 @@ func TestMoveSkipsUnacknowledgedMessages(t *testing.T) {
 	require.Regexp(t, `^move 3 messages from 2 queues to t
 - s.a: 1 message
 - s.b: 2 messages
-Skipped: 1 message, because .*; to include them, pause the queue and disconnect its consumers.
+It leaves 1 message: .*\. To include them, pause the queue and disconnect its consumers.
 Messages that arrive from now on are kept.
 This creates 1 new queue \(t\).
 baton queue move s.a --to t  # and 1 similar command
 confirm: 2$`, question(plan))
 
 	l.hold("s.b")
-	require.Regexp(t, `^incomplete: moved 2 of 3 messages from 2 queues \(s.a, s.b\) to t. Skipped: 2 messages`, l.run(plan).String())
+	require.Regexp(t, `^incomplete: moved 2 of 3 messages from 2 queues \(s.a, s.b\) to t. It leaves 2 messages`, l.run(plan).String())
 	require.Equal(t, contents{"s.a": "held", "s.b": "held", "t": "ready ready"}, l.queues())
-	require.ErrorContains(t, l.refusal(Move(wholeQueues("s.a"), "t")), "Skipped: 1 message")
+	require.ErrorContains(t, l.refusal(Move(wholeQueues("s.a"), "t")), "It leaves 1 message")
 	require.Contains(t, question(l.ask(Move(wholeQueues("t"), "s.a"))), "are kept.\nbaton queue move t --to s.a\n")
 }
 

@@ -117,12 +117,19 @@ func withRest(lines []string, total uint64) []string {
 
 // countAndName counts items and names the first ones, as in "5 queues (a, b, c, ...)".
 func countAndName(names []string, noun string) string {
+	return textfmt.Count(len(names), noun) + firstNames(names)
+}
+
+// firstNames returns the first names in parentheses, after a space. It returns "" if there are none.
+func firstNames(names []string) string {
 	const maxNames = 3
-	list := strings.Join(names[:min(len(names), maxNames)], ", ")
-	if len(names) > maxNames {
-		list += ", ..."
+	if len(names) == 0 {
+		return ""
 	}
-	return textfmt.Count(len(names), noun) + " (" + list + ")"
+	if len(names) > maxNames {
+		names = append(names[:maxNames:maxNames], "...")
+	}
+	return " (" + strings.Join(names, ", ") + ")"
 }
 
 // nameOrCount names a single item with its noun, and counts several items.

@@ -19,7 +19,7 @@ func TestCommandQuotesTheTextOfUsers(t *testing.T) {
 	const selector = "name = 'a  b' OR x = '$(id)'"
 	j := job{Messages: Messages{Filter: adminapi.Filter{Selector: selector}}, action: sets.Move, command: "queue move", to: "a;b"}
 	require.Equal(t, "baton queue move /queue/--yes --selector "+escape.ShellQuote(selector)+" --to 'a;b' --cluster c",
-		j.commandFor(sets.Results{{Queue: "--yes"}}).Line("--cluster c"))
+		j.commandFor([]adminapi.QueueResult{{Queue: "--yes"}}).Line("--cluster c"))
 	c := Command{name: "subscription delete", operands: []string{"-", "--yes"}}
 	require.Equal(t, "baton subscription delete --cluster c -- - --yes", c.Line("--cluster c"))
 	c = Command{name: "send", operands: []string{"q"}}

@@ -4,79 +4,61 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/sets"
 	"baton/node/pkg/textfmt"
 )
 
-// A tally holds the names of the targets of an action by their outcome.
-type tally struct {
-	noun    string
-	total   int
-	names   map[sets.State][]string
-	failure error // the error of the first target that is sets.Failed
+// A tally describes the outcomes of an action.
+type tally[T any] struct {
+	list sets.Outcomes[T]
+	noun string
+	name func(T) string
 }
 
-// tallyOf returns the tally of a list of outcomes.
-func tallyOf[T any](list sets.Outcomes[T], noun string, name func(T) string) tally {
-	t := tally{noun: noun, total: len(list), names: map[sets.State][]string{}}
-	for _, o := range list {
-		t.names[o.State] = append(t.names[o.State], name(o.Item))
-		if o.State == sets.Failed {
-			t.failure = cmp.Or(t.failure, o.Err)
-		}
-	}
-	return t
+// tallyOf returns the tally of a list whose items have a noun and names.
+func tallyOf[T any](list sets.Outcomes[T], noun string, name func(T) string) tally[T] {
+	return tally[T]{list, noun, name}
 }
 
-// done describes the targets for which the action has succeeded, as in "2 of 5 queues (a, b)".
-func (t tally) done() string {
-	names := t.names[sets.Done]
-	switch {
-	case len(names) == 0:
-		return "0 of " + textfmt.Count(t.total, t.noun)
-	case t.total == 1:
-		return nameOrCount(names, t.noun)
-	case len(names) < t.total:
-		_, list, _ := strings.Cut(countAndName(names, t.noun), " (")
-		return fmt.Sprintf("%d of %s (%s", len(names), textfmt.Count(t.total, t.noun), list)
+// describe returns a sentence with the label and the targets that have a state, or nil if there are none.
+func (t tally[T]) describe(label string, state sets.State) []string {
+	first := slices.IndexFunc(t.list, func(o sets.Outcome[T]) bool { return o.State == state })
+	if first < 0 {
+		return nil
 	}
-	return countAndName(names, t.noun)
+	text := label + " " + countAndName(mapped(t.list.Items(state), t.name), t.noun)
+	if state == sets.Failed {
+		text += ": " + t.list[first].Err.Error()
+	}
+	return []string{text + "."}
 }
 
 // skipped returns the sentences of a question about the targets that a preview has excluded.
-func (t tally) skipped() (text []string) {
-	if names := t.names[sets.Failed]; names != nil {
-		text = append(text, fmt.Sprintf("This skips %s: %v.", countAndName(names, t.noun), t.failure))
-	}
-	if names := t.names[sets.Gone]; names != nil {
-		text = append(text, fmt.Sprintf("Already gone: %s.", countAndName(names, t.noun)))
-	}
-	return text
+func (t tally[T]) skipped() []string {
+	return append(t.describe("This skips", sets.Failed), t.describe("Already gone:", sets.Gone)...)
 }
 
 // result returns the result of a run. verb is in the past tense, and ended is the error that has ended the run early.
-func (t tally) result(ctx context.Context, verb string, ended error) Result {
-	r := Result{
-		Summary: verb + " " + t.done(),
-		Left:    describeEnd(ctx, ended),
-		Changed: t.names[sets.Done] != nil || t.names[sets.InDoubt] != nil,
+func (t tally[T]) result(ctx context.Context, verb string, ended error) Result {
+	names := mapped(t.list.Items(sets.Done), t.name)
+	done := countAndName(names, t.noun)
+	if len(names) < len(t.list) {
+		done = fmt.Sprintf("%d of %s%s", len(names), textfmt.Count(len(t.list), t.noun), firstNames(names))
+	} else if len(names) == 1 {
+		done = nameOrCount(names, t.noun)
 	}
-	if gone := t.names[sets.Gone]; gone != nil {
-		r.Summary += fmt.Sprintf("; %d already gone", len(gone))
+	if gone := t.list.Count(sets.Gone); gone > 0 {
+		done += fmt.Sprintf("; %d already gone", gone)
 	}
-	if names := t.names[sets.Failed]; names != nil {
-		r.Left = append(r.Left, fmt.Sprintf("Failed: %s: %v.", countAndName(names, t.noun), t.failure))
+	return Result{
+		Summary: verb + " " + done,
+		Left: slices.Concat(describeEnd(ctx, ended), t.describe("Failed:", sets.Failed),
+			t.describe("Outcome unknown:", sets.InDoubt), t.describe("Not attempted:", sets.NotAttempted)),
+		Changed: t.list.Count(sets.Done, sets.InDoubt) > 0,
 	}
-	if names := t.names[sets.InDoubt]; names != nil {
-		r.Left = append(r.Left, fmt.Sprintf("Outcome unknown: %s.", countAndName(names, t.noun)))
-	}
-	if names := t.names[sets.NotAttempted]; names != nil {
-		r.Left = append(r.Left, fmt.Sprintf("Not attempted: %s.", countAndName(names, t.noun)))
-	}
-	return r
 }
 
 // describeEnd returns the sentence about the error that has ended a run early, or nil if ended is nil.
@@ -88,6 +70,6 @@ func describeEnd(ctx context.Context, ended error) []string {
 }
 
 // countItems returns the function that reports the completed items of an action.
-func (report Report) countItems(total int, noun string) func(adminapi.SetProgress) {
+func (report Report) countItems(total int, noun string) sets.Report {
 	return func(p adminapi.SetProgress) { report(fmt.Sprintf("%d of %s", p.Items, textfmt.Count(total, noun))) }
 }

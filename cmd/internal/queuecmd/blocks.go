@@ -112,7 +112,7 @@ connection of that user or host. With both flags, a block must match both.`,
 func filterBlocks(list []adminapi.Block, filter sets.ConnectionFilter) ([]adminapi.Block, error) {
 	list = slices.DeleteFunc(list, func(b adminapi.Block) bool { return !filter.Matches(b.Connection()) })
 	if len(list) == 0 {
-		return nil, cli.NotFound("there is no block on a connection%s (see: baton client list --blocked)", describeFilter(filter))
+		return nil, cli.NotFound("there is no block on a connection%s (see: baton client list --blocked)", filter.Describe())
 	}
 	return list, nil
 }

@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"baton/node/adminapi"
 	"baton/node/adminapi/sets"
 	"baton/node/broker/destination"
-	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
 
@@ -21,6 +21,8 @@ type bulkResult struct {
 	adminapi.QueueResult
 	Failure string `json:"error,omitempty"` // set if the command has handled only a part
 	Code    string `json:"code,omitempty"`
+
+	err error // see [sets.Outcome]
 }
 
 // MarshalJSON prints the name of the queue as an argument.
@@ -51,11 +53,8 @@ func (r bulkResult) finish(cmd *cobra.Command, admin *adminapi.Client, verb stri
 	if len(r.KeptRefs) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "not %s: %s\n", verb, listKeptRefs(r.Progress))
 	}
-	switch {
-	case ended != nil:
-		return ended
-	case r.Error != nil:
-		return r.Error
+	if err := cmp.Or(ended, r.err); err != nil {
+		return err
 	}
 	r.adviseOnUnacked(cmd, admin)
 	if r.Failure != "" {
@@ -64,10 +63,10 @@ func (r bulkResult) finish(cmd *cobra.Command, admin *adminapi.Client, verb stri
 	return nil
 }
 
-// describeKept returns the sentences on the messages that a job would leave in one queue, each after a space.
-func describeKept(preview adminapi.Progress) (text string) {
+// describeRest returns the sentences on the messages that a job would leave in one queue, each after a space.
+func describeRest(preview adminapi.Progress) (text string) {
 	if preview.Kept > 0 {
-		text = fmt.Sprintf(" It leaves %s: %s.", textfmt.Count(preview.Kept, "message"), escape.Text(preview.Reason))
+		text = " " + sets.DescribeKept(preview)
 	}
 	if len(preview.KeptRefs) > 0 {
 		text += fmt.Sprintf(" It skips %s.", listKeptRefs(preview))

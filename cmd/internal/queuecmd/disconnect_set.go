@@ -30,17 +30,6 @@ func parseConnectionFilter(user, host string) (sets.ConnectionFilter, error) {
 	return filter, nil
 }
 
-// describeFilter returns a phrase that continues "the connections", with a leading space.
-func describeFilter(f sets.ConnectionFilter) (text string) {
-	if f.User != "" {
-		text = " of user " + cli.Quote(f.User)
-	}
-	if f.Host.IsValid() {
-		text += " from " + f.Host.String()
-	}
-	return text
-}
-
 // A connectionRef is the JSON form of a connection in the output of "client disconnect".
 type connectionRef struct {
 	ID       uint64 `json:"id"`
@@ -69,7 +58,7 @@ func listConnections(list []adminapi.Connection) string {
 func describeDisconnect(filter sets.ConnectionFilter, list []adminapi.Connection) cli.Effect {
 	const shownMax = 10
 	unacked := sets.CountUnacked(list)
-	effect := cli.Effectf("This closes %s%s and redelivers %s:%s", textfmt.Count(len(list), "connection"), describeFilter(filter),
+	effect := cli.Effectf("This closes %s%s and redelivers %s:%s", textfmt.Count(len(list), "connection"), filter.Describe(),
 		textfmt.Count(unacked, "unacknowledged message"), listConnections(list[:min(len(list), shownMax)]))
 	if len(list) > shownMax {
 		effect.Text += fmt.Sprintf("\n  and %d more", len(list)-shownMax)
@@ -86,7 +75,7 @@ func disconnectMatching(cmd *cobra.Command, admin *adminapi.Client, filter sets.
 		return err
 	}
 	if len(list) == 0 {
-		return cli.NotFound("there is no connection%s (see: baton client list)", describeFilter(filter))
+		return cli.NotFound("there is no connection%s (see: baton client list)", filter.Describe())
 	}
 	var all []adminapi.Connection
 	if keepOut > 0 { // a block on a client ID can cover a connection that the filter does not match

@@ -77,14 +77,14 @@ func newMoveCommand(to *string, c *cobra.Command) *cobra.Command {
 
 // describeMove is like [setJob.describe] for a move from one queue.
 func (j setJob) describeMove(plan *sets.Plan) cli.Effect {
-	preview := plan.Results[0]
+	preview := plan.Outcomes[0].Item
 	target := "back to their original queues"
 	if j.To != "" {
 		target = "to " + destination.Quote(j.To)
 	}
 	matches := escapeMatches(plan.Matches)
 	effect := cli.Effectf("%sThis moves %s from %s %s.%s", describeMatches(matches), textfmt.Count(preview.Done, "message"),
-		destination.QuoteQueue(preview.Queue), target, describeKept(preview.Progress))
+		destination.QuoteQueue(preview.Queue), target, describeRest(preview.Progress))
 	if len(matches) > 0 {
 		effect.Details = map[string]any{"matches": matches}
 	}
@@ -92,9 +92,9 @@ func (j setJob) describeMove(plan *sets.Plan) cli.Effect {
 }
 
 // finishMove is like [setJob.finish] for a move from one queue. Its JSON output is an object.
-func (j setJob) finishMove(cmd *cobra.Command, admin *adminapi.Client, results sets.Results, ended error) error {
+func (j setJob) finishMove(cmd *cobra.Command, admin *adminapi.Client, results sets.QueueOutcomes, ended error) error {
 	result := j.printable(results)[0]
-	if result.Error == nil {
+	if result.err == nil {
 		if err := cli.Printf(cmd, result, "%s\n", describeResult(result.QueueResult, j.verb())); err != nil {
 			return err
 		}

@@ -221,18 +221,14 @@ schedules. After the command returns, no deleted schedule fires again.`,
 
 // deleteSchedules deletes the selected schedules after confirmation. It fails if the filter has an unknown ID.
 func deleteSchedules(cmd *cobra.Command, admin *adminapi.Client, filter adminapi.ScheduleFilter) error {
-	remove := func(admin *adminapi.Client) (int, error) {
-		n, outcomes, err := sets.DeleteSchedules(cmd.Context(), admin, []adminapi.ScheduleFilter{filter}, nil)
-		return n, onlyError(outcomes, err)
-	}
 	proceed, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-		n, err := remove(admin.Preview())
+		n, err := sets.DeleteSchedules(cmd.Context(), admin.Preview(), filter)
 		return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(uint64(n)), err
 	})
 	if !proceed {
 		return err
 	}
-	n, err := remove(admin)
+	n, err := sets.DeleteSchedules(cmd.Context(), admin, filter)
 	if err != nil {
 		return err
 	}

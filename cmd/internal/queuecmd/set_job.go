@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,7 +37,7 @@ var errNoQuestion = errors.New("there is nothing to confirm")
 // run asks for confirmation, performs the job, and passes the results to finish.
 func (j setJob) run(
 	cmd *cobra.Command, admin *adminapi.Client,
-	describe func(*sets.Plan) cli.Effect, finish func(*cobra.Command, *adminapi.Client, sets.Results, error) error,
+	describe func(*sets.Plan) cli.Effect, finish func(*cobra.Command, *adminapi.Client, sets.QueueOutcomes, error) error,
 ) error {
 	var plan *sets.Plan
 	ok, err := cli.Confirm(cmd, func() (effect cli.Effect, err error) {
@@ -48,18 +47,18 @@ func (j setJob) run(
 		switch {
 		case err != nil:
 			return effect, err
-		case j.Action == sets.Move && plan.Results[0].Error != nil:
-			return effect, plan.Results[0].Error
-		case len(j.Queues) > 0 && plan.Results.Failed() == len(j.Queues) && !cli.DryRun(cmd):
+		case j.Action == sets.Move && plan.Outcomes[0].Err != nil:
+			return effect, plan.Outcomes[0].Err
+		case len(j.Queues) > 0 && plan.Outcomes.Count(sets.Done) == 0 && !cli.DryRun(cmd):
 			return effect, errNoQuestion
 		}
-		return describe(plan), j.checkMatches(plan.Results)
+		return describe(plan), j.checkMatches(plan.Outcomes)
 	})
 	switch {
 	case err == errNoQuestion: // the run only repeats the errors
 	case err != nil:
 		return err
-	case !ok && (plan.Results.Failed() > 0 || j.isPartial(plan.Results.Sum().Progress)):
+	case !ok && (countFailures(plan.Outcomes) > 0 || j.isPartial(sets.Sum(plan.Outcomes).Progress)):
 		return cli.Exit(cli.ExitFailure, nil) // the effect explains the failure
 	case !ok:
 		return nil
@@ -88,7 +87,7 @@ const clearLine = "\r\x1b[K"
 
 // showProgress returns a function that shows a count on standard error, if that is a terminal, and a function that erases
 // it. label follows the count, as in "purged".
-func (j setJob) showProgress(cmd *cobra.Command, label string) (show func(adminapi.SetProgress), erase func()) {
+func (j setJob) showProgress(cmd *cobra.Command, label string) (show sets.Report, erase func()) {
 	w := cmd.ErrOrStderr()
 	if !cli.IsTerminal(w) {
 		return nil, func() {}
@@ -104,10 +103,10 @@ func (j setJob) showProgress(cmd *cobra.Command, label string) (show func(admina
 }
 
 // checkMatches is like [selectionFlags.checkMatches] for all queues together.
-func (j setJob) checkMatches(results sets.Results) error {
-	sum := results.Sum()
+func (j setJob) checkMatches(results sets.QueueOutcomes) error {
+	sum := sets.Sum(results)
 	switch {
-	case results.Failed() > 0:
+	case countFailures(results) > 0:
 		return nil
 	case j.hasOneName():
 		return j.flags.checkMatches(j.Queues[0], sum.Done+sum.Kept)
@@ -123,14 +122,14 @@ func (j setJob) isPartial(p adminapi.Progress) bool {
 }
 
 // printable returns the results in their printed form.
-func (j setJob) printable(results sets.Results) []bulkResult {
+func (j setJob) printable(results sets.QueueOutcomes) []bulkResult {
 	list := make([]bulkResult, len(results))
-	for i, r := range results {
-		list[i].QueueResult = r
-		if r.Error != nil {
-			list[i].Failure, list[i].Code = r.Error.Message, r.Error.Code
-		} else if j.isPartial(r.Progress) {
-			list[i].Failure, list[i].Code = r.Reason, adminapi.CodeFailed
+	for i, o := range results {
+		list[i] = bulkResult{QueueResult: o.Item, err: o.Err}
+		if o.Err != nil {
+			list[i].Failure, list[i].Code = o.Err.Error(), cmp.Or(adminapi.CodeOf(o.Err), adminapi.CodeFailed)
+		} else if j.isPartial(o.Item.Progress) {
+			list[i].Failure, list[i].Code = o.Item.Reason, adminapi.CodeFailed
 		}
 	}
 	return list
@@ -138,103 +137,92 @@ func (j setJob) printable(results sets.Results) []bulkResult {
 
 // finish prints the results and the advice on remaining messages. It returns the error of the command. ended is the error
 // that has ended the job early.
-func (j setJob) finish(cmd *cobra.Command, admin *adminapi.Client, results sets.Results, ended error) error {
+func (j setJob) finish(cmd *cobra.Command, admin *adminapi.Client, results sets.QueueOutcomes, ended error) error {
 	list := j.printable(results)
 	printErr := cli.PrintList(cmd, list, func(w io.Writer, _ []bulkResult) error { return j.print(w, results) })
 	if j.hasOneName() {
 		return cmp.Or(list[0].finish(cmd, admin, j.verb(), ended), printErr)
 	}
-	if results.Sum().Unacked > 0 {
+	if sets.Sum(results).Unacked > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "To see how to remove the unacknowledged messages of a queue, purge only that queue.")
 	}
-	if failed := results.Failed(); ended == nil && failed > 0 {
+	if failed := countFailures(results); ended == nil && failed > 0 {
 		return fmt.Errorf("the command failed for %d of %s", failed, textfmt.Count(len(results), "queue"))
 	}
 	return cmp.Or(ended, printErr)
 }
 
 // print writes one line for each queue, and their sum. The queues for which the job has failed are last.
-func (j setJob) print(w io.Writer, results sets.Results) error {
+func (j setJob) print(w io.Writer, results sets.QueueOutcomes) error {
 	if j.hasOneName() {
-		return printProgress(w, results, "purged")
+		return printProgress(w, results[0])
 	}
-	for _, r := range results {
-		if r.Error != nil {
-			continue
-		}
+	for _, r := range results.Items(sets.Done) {
 		text := describeResult(r, "purged")
 		if j.Action == sets.Delete {
-			text = "deleted with " + describeContents(r)
+			text = "deleted with " + sets.DescribeContents(r)
 		}
 		fmt.Fprintf(w, "%s: %s\n", destination.QuoteQueue(r.Queue), escape.Text(text))
 	}
 	io.WriteString(w, describeFailures(results))
-	messages := textfmt.Count(results.Sum().Done, "message")
-	if results.InDoubt() {
+	messages := textfmt.Count(sets.Sum(results).Done, "message")
+	if results.Count(sets.InDoubt) > 0 {
 		messages = "at least " + messages
 	}
 	_, err := fmt.Fprintf(w, "%d of %s %s, %s removed\n",
-		len(results)-results.Failed(), textfmt.Count(len(results), "queue"), j.verb(), messages)
+		results.Count(sets.Done), textfmt.Count(len(results), "queue"), j.verb(), messages)
 	return err
 }
 
 // printProgress writes the counts of a single queue, unless it has failed without any progress.
-func printProgress(w io.Writer, results sets.Results, verb string) error {
-	r := results[0]
-	if r.Error != nil && r.Done == 0 && !r.Finished {
+func printProgress(w io.Writer, o sets.Outcome[adminapi.QueueResult]) error {
+	if o.State != sets.Done && o.Item.Done == 0 && !o.Item.Finished {
 		return nil
 	}
-	text := describeResult(r, verb)
-	if results.InDoubt() {
+	text := describeResult(o.Item, "purged")
+	if o.State == sets.InDoubt {
 		text = "at least " + text
 	}
 	_, err := fmt.Fprintln(w, text)
 	return err
 }
 
-// describeContents counts the messages of a deleted queue.
-func describeContents(r adminapi.QueueResult) string {
-	text := textfmt.Count(r.Done, "message")
-	if r.SchedulesDeleted > 0 {
-		text += " and " + textfmt.Count(r.SchedulesDeleted, "scheduled message")
-	}
-	return text
-}
+// countFailures returns the number of queues that have an error.
+func countFailures(results sets.QueueOutcomes) int { return len(results) - results.Count(sets.Done) }
 
 // describe returns the effect of a plan: the first matches, the queues that would fail, the count, and what would remain.
 func (j setJob) describe(plan *sets.Plan) cli.Effect {
-	sum := plan.Results.Sum()
-	queues := listQueues(plan.Results)
+	sum := sets.Sum(plan.Outcomes)
+	queues := listQueues(plan.Outcomes.Items(sets.Done))
 	var left string
-	if j.hasOneName() && plan.Results.Failed() == 0 {
+	if j.hasOneName() && countFailures(plan.Outcomes) == 0 {
 		queues = destination.QuoteQueue(j.Queues[0])
 		if j.Action == sets.Delete {
 			queues = "the queue " + queues
 		}
-		left = describeKept(plan.Results[0].Progress)
+		left = describeRest(plan.Outcomes[0].Item.Progress)
 	} else if sum.Unacked > 0 {
 		left = fmt.Sprintf(" It leaves %s.", textfmt.Count(sum.Unacked, "unacknowledged message"))
 	}
-	if failed := plan.Results.Failed(); failed > 0 {
+	if failed := countFailures(plan.Outcomes); failed > 0 {
 		left += fmt.Sprintf(" It skips the %s above.", textfmt.Count(failed, "queue"))
 	}
 
 	text := fmt.Sprintf("This permanently deletes %s from %s.", textfmt.Count(sum.Done, "message"), queues)
 	if j.Action == sets.Delete {
-		text = fmt.Sprintf("This permanently deletes %s with %s.", queues, describeContents(sum))
+		text = fmt.Sprintf("This permanently deletes %s with %s.", queues, sets.DescribeContents(sum))
 	}
 	matches := escapeMatches(plan.Matches)
 	effect := cli.Effect{
-		Text:    describeMatches(matches) + describeFailures(plan.Results) + text + left,
-		Details: map[string]any{"queues": j.printable(plan.Results), "matches": matches},
+		Text:    describeMatches(matches) + describeFailures(plan.Outcomes) + text + left,
+		Details: map[string]any{"queues": j.printable(plan.Outcomes), "matches": matches},
 	}
 	return effect.WithMessageCount(sum.Done)
 }
 
-// listQueues counts the queues without an error, and names the first ones.
-func listQueues(results sets.Results) string {
+// listQueues counts queues, and names the first ones.
+func listQueues(results []adminapi.QueueResult) string {
 	const namesMax = 10
-	results = slices.DeleteFunc(slices.Clone(results), func(r adminapi.QueueResult) bool { return r.Error != nil })
 	var names []string
 	for _, r := range results[:min(len(results), namesMax)] {
 		names = append(names, destination.QuoteQueue(r.Queue))
@@ -249,15 +237,16 @@ func listQueues(results sets.Results) string {
 }
 
 // describeFailures returns one line for each queue that has an error.
-func describeFailures(results sets.Results) string {
+func describeFailures(results sets.QueueOutcomes) string {
 	var b strings.Builder
-	for _, r := range results {
-		if r.Error == nil {
+	for _, o := range results {
+		r := o.Item
+		if o.Err == nil {
 			continue
 		}
-		fmt.Fprintf(&b, "%s: %s", destination.QuoteQueue(r.Queue), escape.Text(r.Error.Message))
+		fmt.Fprintf(&b, "%s: %s", destination.QuoteQueue(r.Queue), escape.Text(o.Err.Error()))
 		if r.Done > 0 || r.SchedulesDeleted > 0 {
-			fmt.Fprintf(&b, " (after the removal of %s)", describeContents(r))
+			fmt.Fprintf(&b, " (after the removal of %s)", sets.DescribeContents(r))
 		}
 		b.WriteByte('\n')
 	}

@@ -42,11 +42,11 @@ func DescribeBlock(targets, all []adminapi.Connection) string {
 	return text
 }
 
-// Unblock lifts blocks. admin must address the node that has listed them. The error is the one that has ended the action early.
+// Unblock lifts blocks. The error is the one that has ended the action early.
 func Unblock(ctx context.Context, admin *adminapi.Client, list []adminapi.Block) (Outcomes[adminapi.Block], error) {
-	outcomes, err := each(ctx, list, nil, func(b adminapi.Block) error { return admin.Unblock(ctx, b.ID) })
+	outcomes, err := each(ctx, list, 1, nil, func(b adminapi.Block) error { return admin.Unblock(ctx, b.ID) })
 	if err != nil && len(list) > 1 {
-		err = fmt.Errorf("lifted %d of %d blocks: %w", len(outcomes.Items(Done)), len(list), err)
+		err = fmt.Errorf("lifted %d of %d blocks: %w", outcomes.Count(Done), len(list), err)
 	}
 	return outcomes, err
 }
@@ -58,7 +58,7 @@ func DescribeUnblock(outcomes Outcomes[adminapi.Block]) string {
 	if len(lifted) == 1 {
 		text = "lifted the block on " + lifted[0].Scope().String()
 	}
-	if ended := len(outcomes.Items(Gone)); ended > 0 {
+	if ended := outcomes.Count(Gone); ended > 0 {
 		text += "; " + textfmt.Count(ended, "block") + " had already ended"
 	}
 	return text

@@ -2,9 +2,8 @@
 // subscriptions. It prints nothing and asks no questions, so that the commands and the console can share it.
 //
 // A [Job] purges, deletes or moves. Its preview changes nothing, and returns what a question shows. The run of that
-// [Plan] then touches only what the preview has seen. The other actions take a list of items, and return [Outcomes].
+// [Plan] then touches only what the preview has seen. The other actions take a list of items.
 //
-// Each call ends early if its context ends or the leader fails. Its results then tell the completed items from those whose
-// outcome is unknown, and from those that were not attempted. A call passes its progress to the function report on the
-// caller's goroutine, unless that function is nil.
+// Every action returns [Outcomes], which give each item a [State]. A call ends early if its context ends or the leader
+// fails. The states derive from error codes, and never from the text of an error.
 package sets

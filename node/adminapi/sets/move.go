@@ -8,13 +8,11 @@ import (
 )
 
 // move implements [Job.Run] with one request for each queue.
-func (j Job) move(ctx context.Context, admin *adminapi.Client, report func(adminapi.SetProgress)) (results Results, ended error) {
+func (j Job) move(ctx context.Context, admin *adminapi.Client, report Report) (results []adminapi.QueueResult, ended error) {
 	var completed adminapi.SetProgress
 	with := func(p adminapi.Progress) adminapi.SetProgress {
 		sum := adminapi.SetProgress{Items: len(results), Messages: completed.Messages + p.Done, Total: completed.Total + p.Total}
-		if report != nil {
-			report(sum)
-		}
+		report.send(sum)
 		return sum
 	}
 	for i, queue := range j.Queues {
@@ -30,10 +28,10 @@ func (j Job) move(ctx context.Context, admin *adminapi.Client, report func(admin
 		p, err := admin.MoveMessages(ctx, queue, adminapi.NewMove(j.To, selection), func(p adminapi.Progress) { with(p) })
 		r := adminapi.QueueResult{Queue: queue, Progress: p}
 		if err != nil {
-			r.Error = errorOf(err)
+			r.Error = adminapi.WithCode(cmp.Or(adminapi.CodeOf(err), adminapi.CodeFailed), err).(*adminapi.Error)
 		}
 		if r.EndsSet() {
-			ended = err
+			ended = r.Error
 		}
 		results = append(results, r)
 		completed = with(p)

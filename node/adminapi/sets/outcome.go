@@ -40,21 +40,45 @@ func (list Outcomes[T]) Items(states ...State) (items []T) {
 	return items
 }
 
-// each calls do for one item at a time. It continues after an item that is gone or in use. Any other error ends the action,
-// and is returned.
-func each[T any](ctx context.Context, items []T, report func(adminapi.SetProgress), do func(T) error) (list Outcomes[T], ended error) {
-	return eachInParallel(ctx, items, 1, report, do)
+// Count returns the number of items that have one of the states.
+func (list Outcomes[T]) Count(states ...State) int { return len(list.Items(states...)) }
+
+// IsInDoubt reports whether a request that has failed with err may have taken effect.
+func IsInDoubt(err error) bool {
+	code := adminapi.CodeOf(err)
+	return code == adminapi.CodeInDoubt || code == adminapi.CodeNoQuorum || code == adminapi.CodeUnreachable
 }
 
-// itemsPerCall is the number of completed items after which eachInParallel allows one more concurrent call. A failure
-// therefore leaves only a small part of any set in doubt.
+// stateOf returns the state of an item whose request has returned err.
+func stateOf(err error) State {
+	switch code := adminapi.CodeOf(err); {
+	case err == nil:
+		return Done
+	case code == adminapi.CodeNotFound, code == adminapi.CodeNoQueue:
+		return Gone
+	case IsInDoubt(err), code == "": // an error without a code comes from an unreadable response
+		return InDoubt
+	}
+	return Failed
+}
+
+// A Report receives the progress of an action on the caller's goroutine. It may be nil.
+type Report func(adminapi.SetProgress)
+
+func (report Report) send(p adminapi.SetProgress) {
+	if report != nil {
+		report(p)
+	}
+}
+
+// itemsPerCall is the number of completed items after which each allows one more concurrent call. A failure therefore
+// leaves only a small part of any set in doubt.
 const itemsPerCall = 8
 
-// eachInParallel is like each, but runs up to limit calls at a time, so that their commits share a flush. It starts the
-// calls in the order of the items, and waits for all that it has started.
-func eachInParallel[T any](
-	ctx context.Context, items []T, limit int, report func(adminapi.SetProgress), do func(T) error,
-) (list Outcomes[T], ended error) {
+// each calls do for the items in their order, and waits for all calls that it has started. Up to limit calls run at a time, so
+// that their commits share a flush. It continues after an item that is gone or in use. Any other error ends the action, and
+// is returned.
+func each[T any](ctx context.Context, items []T, limit int, report Report, do func(T) error) (list Outcomes[T], ended error) {
 	list = make(Outcomes[T], len(items))
 	endings := make(chan error, limit) // one for each completed call
 	started, completed := 0, 0
@@ -74,9 +98,7 @@ func eachInParallel[T any](
 		}
 		ended = cmp.Or(ended, <-endings)
 		completed++
-		if report != nil {
-			report(adminapi.SetProgress{Items: completed})
-		}
+		report.send(adminapi.SetProgress{Items: completed})
 	}
 	for i := started; i < len(items); i++ {
 		list[i] = Outcome[T]{items[i], NotAttempted, ended}
@@ -86,16 +108,9 @@ func eachInParallel[T any](
 
 // record sets the outcome from the error of its request. It returns that error if it ends the action.
 func (o *Outcome[T]) record(err error) (ended error) {
-	o.State, o.Err = Failed, err
-	switch code := adminapi.CodeOf(err); {
-	case err == nil:
-		o.State = Done
-	case code == adminapi.CodeNotFound, code == adminapi.CodeNoQueue:
-		o.State = Gone
-	case IsInDoubt(err), code == "": // an error without a code comes from an unreadable response
-		o.State, ended = InDoubt, err
-	case code != adminapi.CodeInUse:
-		ended = err
+	o.State, o.Err = stateOf(err), err
+	if o.State == Gone || adminapi.CodeOf(err) == adminapi.CodeInUse {
+		return nil
 	}
-	return ended
+	return err
 }

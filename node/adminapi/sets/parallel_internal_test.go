@@ -23,7 +23,7 @@ func TestEachInParallel(t *testing.T) {
 		var ended error
 		reported := 0
 		go func() {
-			list, ended = eachInParallel(t.Context(), items, limit, func(p adminapi.SetProgress) { reported = p.Items }, func(int) error {
+			list, ended = each(t.Context(), items, limit, func(p adminapi.SetProgress) { reported = p.Items }, func(int) error {
 				result := make(chan error)
 				calls <- result
 				return <-result

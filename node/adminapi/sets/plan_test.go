@@ -39,10 +39,8 @@ func TestMoveEndsWithTheLeadership(t *testing.T) {
 	results, err := job.Run(t.Context(), admin, func(p adminapi.SetProgress) { last = p })
 	require.True(t, sets.IsInDoubt(err), err)
 	require.Equal(t, adminapi.SetProgress{Items: 3, Messages: 3, Total: 7}, last)
-	require.Equal(t, uint64(3), results.Sum().Done)
-	require.Equal(t, adminapi.CodeNoQueue, results[1].Error.Code)
-	require.True(t, sets.IsInDoubt(results[2].Error))
-	require.Equal(t, adminapi.NotAttempted("c"), results[3])
+	require.Equal(t, uint64(3), sets.Sum(results).Done)
+	require.Equal(t, []sets.State{sets.Done, sets.Gone, sets.InDoubt, sets.NotAttempted}, states(results))
 }
 
 func TestManyReferencesAreSentInParts(t *testing.T) {
@@ -56,6 +54,28 @@ func TestManyReferencesAreSentInParts(t *testing.T) {
 	job.Refs = slices.Repeat([]string{"4-18446744073709551615"}, 4*sets.RefsMax+7)
 	results, err := job.Run(t.Context(), admin, nil)
 	require.True(t, sets.IsInDoubt(err), err)
-	require.True(t, results.InDoubt())
-	require.Equal(t, uint64(len(job.Refs)), results.Sum().Done)
+	require.Equal(t, []sets.State{sets.InDoubt}, states(results))
+	require.Equal(t, uint64(len(job.Refs)), sets.Sum(results).Done)
+}
+
+// The states do not depend on the wording of the leader, which reports the queues in any order.
+func TestStateOfAQueueDerivesFromCodesAndOrder(t *testing.T) {
+	line := func(queue, code string) string {
+		return fmt.Sprintf(`{"queue":%q,"error":{"code":%q,"message":"any text"}}`, queue, code)
+	}
+	for code, want := range map[string]sets.State{
+		adminapi.CodeRefused:  sets.Failed,
+		adminapi.CodeDiskFull: sets.Failed,
+		adminapi.CodeNoQuorum: sets.InDoubt,
+	} {
+		response := line("gone", adminapi.CodeNoQueue) + line("ends", code) + line("later", adminapi.CodeRefused) + `{"queue":"done"}`
+		job := sets.Job{Action: sets.Delete, Queues: []string{"later", "ends", "done", "gone"}}
+		list, err := job.Run(t.Context(), script(t, response).Client, nil)
+		require.Equal(t, code, adminapi.CodeOf(err))
+		require.Equal(t, []sets.State{sets.NotAttempted, want, sets.Done, sets.Gone}, states(list), code)
+
+		job = sets.Job{Action: sets.Move, Queues: []string{"ends", "later"}}
+		list, _ = job.Run(t.Context(), script(t, code).Client, nil)
+		require.Equal(t, []sets.State{want, sets.NotAttempted}, states(list), code)
+	}
 }

@@ -1,10 +1,15 @@
 package sets
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 // MatchesPattern reports whether a queue matches a wildcard. As for a consumer, a wildcard matches no durable subscription.
@@ -24,11 +29,9 @@ func FindQueues(ctx context.Context, admin *adminapi.Client, pattern string) (na
 }
 
 // SetPaused pauses or resumes queues. The error is the one that has ended the action early.
-func SetPaused(
-	ctx context.Context, admin *adminapi.Client, queues []string, paused bool, report func(adminapi.SetProgress),
-) (Outcomes[string], error) {
+func SetPaused(ctx context.Context, admin *adminapi.Client, queues []string, paused bool, report Report) (Outcomes[string], error) {
 	pause := func(queue string) error { return admin.PauseQueue(ctx, queue, paused) }
-	return eachInParallel(ctx, queues, adminapi.ParallelRequests, report, pause)
+	return each(ctx, queues, adminapi.ParallelRequests, report, pause)
 }
 
 // An Action is what a [Job] does to each of its queues.
@@ -51,69 +54,67 @@ type Job struct {
 	To string
 }
 
-// Run performs the job without a preview, on the messages that each queue has when its turn comes. It returns one result for
-// each queue, in the order of j.Queues, and the error that has ended the job early. If the leader refuses the first request
-// of a purge or a deletion, there are no results.
-func (j Job) Run(ctx context.Context, admin *adminapi.Client, report func(adminapi.SetProgress)) (results Results, err error) {
-	if len(j.Refs) > RefsMax {
+// QueueOutcomes holds one outcome for each queue of a [Job].
+type QueueOutcomes = Outcomes[adminapi.QueueResult]
+
+// Run performs the job without a preview, on the messages that each queue has when its turn comes. It returns the outcomes in
+// the order of j.Queues, and the error that has ended the job early. If the leader refuses the first request of a purge or
+// a deletion, there are no outcomes.
+func (j Job) Run(ctx context.Context, admin *adminapi.Client, report Report) (list QueueOutcomes, ended error) {
+	var results []adminapi.QueueResult
+	switch {
+	case len(j.Refs) > RefsMax:
 		return j.runInParts(ctx, admin, report)
-	}
-	switch j.Action {
-	case Purge:
-		results, err = admin.PurgeQueues(ctx, j.QueueSet, report)
-	case Delete:
-		results, err = admin.DeleteQueues(ctx, j.QueueSet, report)
-	case Move:
-		results, err = j.move(ctx, admin, report)
+	case j.Action == Purge:
+		results, ended = admin.PurgeQueues(ctx, j.QueueSet, report)
+	case j.Action == Delete:
+		results, ended = admin.DeleteQueues(ctx, j.QueueSet, report)
+	case j.Action == Move:
+		results, ended = j.move(ctx, admin, report)
 	default:
 		panic("sets: the job has no action")
 	}
-	for i, r := range results {
-		// A pattern also finds a queue that has never had a message.
-		if j.Action != Delete && j.Pattern != "" && r.Error != nil && r.Error.Code == adminapi.CodeNoQueue {
-			results[i].Progress = adminapi.Progress{Finished: true}
+	for _, r := range results {
+		o := Outcome[adminapi.QueueResult]{Item: r, State: Done}
+		switch {
+		case r.Error == nil:
+		case r.Error.Code == adminapi.CodeNoQueue && j.Action != Delete && j.Pattern != "":
+			o.Item.Progress = adminapi.Progress{Finished: true} // a pattern also finds a queue that has never had a message
+		case r.Error.Code == adminapi.CodeRefused && !errors.Is(ended, r.Error): // an earlier error has ended the set
+			o.State, o.Err = NotAttempted, r.Error
+		default:
+			o.State, o.Err = stateOf(r.Error), r.Error
 		}
+		list = append(list, o)
 	}
-	return results, err
+	return list, ended
 }
 
-// Results holds one result for each queue of a [Job]. The result of a queue that has failed has an Error, to which
-// [IsInDoubt] applies.
-type Results []adminapi.QueueResult
-
-// Sum adds the counts of all queues.
-func (list Results) Sum() (sum adminapi.QueueResult) {
-	for _, r := range list {
-		sum.Done += r.Done
-		sum.Kept += r.Kept
-		sum.Unacked += r.Unacked
-		sum.SchedulesDeleted += r.SchedulesDeleted
+// Sum adds the counts of all queues. It has the first of their reasons.
+func Sum(list QueueOutcomes) (sum adminapi.QueueResult) {
+	for _, o := range list {
+		sum.Done += o.Item.Done
+		sum.Kept += o.Item.Kept
+		sum.Unacked += o.Item.Unacked
+		sum.SchedulesDeleted += o.Item.SchedulesDeleted
+		sum.Reason = cmp.Or(sum.Reason, o.Item.Reason)
 	}
 	return sum
 }
 
-// Failed returns the number of queues that have an error.
-func (list Results) Failed() (n int) {
-	for _, r := range list {
-		if r.Error != nil {
-			n++
-		}
+// DescribeContents counts the handled messages of a result, as in "3 messages and 1 scheduled message".
+func DescribeContents(r adminapi.QueueResult) string {
+	text := textfmt.Count(r.Done, "message")
+	if r.SchedulesDeleted > 0 {
+		text += " and " + textfmt.Count(r.SchedulesDeleted, "scheduled message")
 	}
-	return n
+	return text
 }
 
-// InDoubt reports whether the leader may have handled more messages than the results count.
-func (list Results) InDoubt() bool {
-	for _, r := range list {
-		if r.Error != nil && IsInDoubt(r.Error) {
-			return true
-		}
+// DescribeKept says how many selected messages a job leaves, and why. It returns "" if there are none.
+func DescribeKept(p adminapi.Progress) string {
+	if p.Kept == 0 {
+		return ""
 	}
-	return false
-}
-
-// IsInDoubt reports whether a request that has failed with err may have taken effect.
-func IsInDoubt(err error) bool {
-	code := adminapi.CodeOf(err)
-	return code == adminapi.CodeInDoubt || code == adminapi.CodeNoQuorum || code == adminapi.CodeUnreachable
+	return fmt.Sprintf("It leaves %s: %s.", textfmt.Count(p.Kept, "message"), escape.Text(p.Reason))
 }

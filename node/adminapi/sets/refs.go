@@ -1,7 +1,6 @@
 package sets
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -19,39 +18,26 @@ func FindEnd(ctx context.Context, admin *adminapi.Client, queue string) ([]strin
 }
 
 // runInParts implements [Job.Run] for one queue with more than RefsMax references.
-func (j Job) runInParts(ctx context.Context, admin *adminapi.Client, report func(adminapi.SetProgress)) (Results, error) {
-	sum := adminapi.QueueResult{Queue: j.Queues[0], Progress: adminapi.Progress{Total: uint64(len(j.Refs))}}
-	reportSum := func(p adminapi.SetProgress) {
-		if report != nil {
-			report(adminapi.SetProgress{Messages: sum.Done + p.Messages, Total: sum.Total})
-		}
-	}
+func (j Job) runInParts(ctx context.Context, admin *adminapi.Client, report Report) (_ QueueOutcomes, ended error) {
+	var parts QueueOutcomes
+	total := uint64(len(j.Refs))
 	for refs := range slices.Chunk(j.Refs, RefsMax) {
-		part := j
-		part.Refs = refs
-		results, err := part.Run(ctx, admin, reportSum)
-		if results == nil {
-			sum.Error = errorOf(err)
-			return Results{sum}, err
+		j.Refs = refs
+		var list QueueOutcomes
+		list, ended = j.Run(ctx, admin, func(p adminapi.SetProgress) {
+			report.send(adminapi.SetProgress{Messages: Sum(parts).Done + p.Messages, Total: total})
+		})
+		if list == nil {
+			list = QueueOutcomes{{State: stateOf(ended), Err: ended}}
 		}
-		r := results[0]
-		sum.Done += r.Done
-		sum.Kept += r.Kept
-		sum.Unacked += r.Unacked
-		sum.Reason = cmp.Or(r.Reason, sum.Reason)
-		sum.Error = r.Error
-		if sum.End == nil {
-			sum.End, sum.First = r.End, r.First
-		}
-		if err != nil || r.Error != nil {
-			return Results{sum}, err
+		parts = append(parts, list[0])
+		if ended != nil || list[0].Err != nil {
+			break
 		}
 	}
-	sum.Finished = true
-	return Results{sum}, nil
-}
-
-// errorOf returns err in the form of a result.
-func errorOf(err error) *adminapi.Error {
-	return &adminapi.Error{Code: cmp.Or(adminapi.CodeOf(err), adminapi.CodeFailed), Message: err.Error()}
+	first, o := parts[0].Item, parts[len(parts)-1]
+	o.Item = Sum(parts)
+	o.Item.Queue, o.Item.Total, o.Item.Finished = j.Queues[0], total, o.State == Done
+	o.Item.End, o.Item.First = first.End, first.First // a later bound would include later arrivals
+	return QueueOutcomes{o}, ended
 }

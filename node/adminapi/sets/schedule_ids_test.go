@@ -32,7 +32,7 @@ func TestDeleteScheduleIDs(t *testing.T) {
 	list, err := sets.DeleteScheduleIDs(t.Context(), admin, ids, func(p adminapi.SetProgress) { reported = append(reported, p.Items) })
 	require.Error(t, err)
 	require.Equal(t, []int{1000}, reported)
-	require.Equal(t, []adminapi.ScheduleFilter{{ID: "1"}}, list.Items(sets.Gone))
+	require.Equal(t, []string{"1"}, list.Items(sets.Gone))
 	require.Len(t, list.Items(sets.Done), 999)
 	require.Len(t, list.Items(sets.InDoubt), 1000)
 	require.Len(t, list.Items(sets.NotAttempted), 100)

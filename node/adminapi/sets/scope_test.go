@@ -58,13 +58,16 @@ func (l *scriptedLeader) received() []string {
 }
 
 // codes returns the error code of each result, or "" for a success.
-func codes(results sets.Results) (list []string) {
-	for _, r := range results {
-		code := ""
-		if r.Error != nil {
-			code = r.Error.Code
-		}
-		list = append(list, code)
+func codes(results sets.QueueOutcomes) (list []string) {
+	for _, o := range results {
+		list = append(list, adminapi.CodeOf(o.Err))
+	}
+	return list
+}
+
+func states[T any](outcomes sets.Outcomes[T]) (list []sets.State) {
+	for _, o := range outcomes {
+		list = append(list, o.State)
 	}
 	return list
 }
@@ -106,14 +109,12 @@ func TestPlanChangesOnlyWhatItsPreviewHasShown(t *testing.T) {
 		results, err := plan.Run(t.Context(), leader.Client, nil)
 		require.NoError(t, err)
 		require.Equal(t, []string{test.request}, leader.received()[1:])
-		require.Equal(t, sets.Results{
-			{Queue: "busy", Error: plan.Results[0].Error},
-			{Queue: "empty", Finished: true},
-			{Queue: "full", Done: 2},
-			{Queue: "held", Done: 1},
+		require.Equal(t, sets.QueueOutcomes{
+			{Item: adminapi.QueueResult{Queue: "busy"}, State: sets.Failed, Err: plan.Outcomes[0].Err},
+			{Item: adminapi.QueueResult{Queue: "empty", Finished: true}, State: sets.Done},
+			{Item: adminapi.QueueResult{Queue: "full", Done: 2}, State: sets.Done},
+			{Item: adminapi.QueueResult{Queue: "held", Done: 1}, State: sets.Done},
 		}, results)
-		require.Equal(t, 1, results.Failed())
-		require.False(t, results.InDoubt())
 	}
 }
 
@@ -137,7 +138,7 @@ func TestPlanEndsAtAFailedRequest(t *testing.T) {
 		leader := script(t, append(slices.Clone(responses[:n]), adminapi.CodeNotLeader)...)
 		plan, err := sets.Job{Action: sets.Purge, Queues: []string{"a"}}.Preview(t.Context(), leader.Client, nil)
 		if err == nil {
-			var results sets.Results
+			var results sets.QueueOutcomes
 			results, err = plan.Run(t.Context(), leader.Client, nil)
 			require.Nil(t, results, "request %d", n)
 		}
@@ -181,9 +182,9 @@ func TestFailedPartEndsARemovalOfManyReferences(t *testing.T) {
 		var messages uint64
 		results, _ := job.Run(t.Context(), script(t, first, response).Client, func(p adminapi.SetProgress) { messages = p.Messages })
 		require.Equal(t, []string{code}, codes(results))
-		require.False(t, results[0].Finished)
+		require.False(t, results[0].Item.Finished)
 		require.Equal(t, uint64(7), messages)
-		require.Equal(t, []string{"4-9@1"}, results[0].End, "a later bound would include later arrivals")
+		require.Equal(t, []string{"4-9@1"}, results[0].Item.End, "a later bound would include later arrivals")
 	}
 }
 
@@ -192,7 +193,7 @@ func TestCanceledMoveSendsNoRequest(t *testing.T) {
 	cancel()
 	results, err := sets.Job{Action: sets.Move, Queues: []string{"a"}}.Run(ctx, script(t).Client, nil)
 	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, sets.Results{adminapi.NotAttempted("a")}, results)
+	require.Equal(t, []sets.State{sets.NotAttempted}, states(results))
 }
 
 func TestOutcomeOfEachErrorCode(t *testing.T) {
@@ -204,7 +205,7 @@ func TestOutcomeOfEachErrorCode(t *testing.T) {
 		`{"deleted":`:            sets.InDoubt,
 		adminapi.CodeRefused:     sets.Failed,
 	} {
-		_, list, _ := sets.DeleteSchedules(t.Context(), script(t, response).Client, []adminapi.ScheduleFilter{{ID: "a"}}, nil)
+		list, _ := sets.DeleteScheduleIDs(t.Context(), script(t, response).Client, []string{"a"}, nil)
 		require.Equal(t, want, list[0].State, response)
 	}
 }
@@ -212,10 +213,11 @@ func TestOutcomeOfEachErrorCode(t *testing.T) {
 func TestDeleteSchedulesSendsEachFilter(t *testing.T) {
 	leader := script(t, `{"deleted":1}`, `{"deleted":0}`, `{"deleted":0}`, `{"deleted":2}`)
 	filters := []adminapi.ScheduleFilter{{ID: "a"}, {ID: "gone"}, {Queue: "q", From: 5, Until: 6}, {All: true}}
-	deleted, list, err := sets.DeleteSchedules(t.Context(), leader.Client, filters, nil)
-	require.NoError(t, err)
-	require.Equal(t, 3, deleted)
-	require.Equal(t, filters[1:2], list.Items(sets.Gone))
+	for i, want := range []int{1, 0, 0, 2} {
+		deleted, err := sets.DeleteSchedules(t.Context(), leader.Client, filters[i])
+		require.Equal(t, want, deleted)
+		require.Equal(t, filters[i].ID == "gone", err != nil, err)
+	}
 	require.Equal(t, []string{
 		"DELETE /v1/schedules?id=a",
 		"DELETE /v1/schedules?id=gone",

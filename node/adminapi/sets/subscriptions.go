@@ -11,17 +11,15 @@ type SubscriptionName struct{ ClientID, Name string }
 
 // Unsubscribe deletes durable subscriptions with all their messages. A subscription that has a consumer is [Failed]. The
 // error is the one that has ended the action early.
-func Unsubscribe(
-	ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report func(adminapi.SetProgress),
-) (Outcomes[SubscriptionName], error) {
+func Unsubscribe(ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report Report) (Outcomes[SubscriptionName], error) {
 	unsubscribe := func(s SubscriptionName) error { return admin.Unsubscribe(ctx, s.ClientID, s.Name) }
-	return eachInParallel(ctx, names, adminapi.ParallelRequests, report, unsubscribe)
+	return each(ctx, names, adminapi.ParallelRequests, report, unsubscribe)
 }
 
 // PreviewUnsubscribe returns the outcomes that [Unsubscribe] would have, and the number of messages in each subscription that
 // it would delete. Consumer queues have no such number, because they keep their messages.
 func PreviewUnsubscribe(
-	ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report func(adminapi.SetProgress),
+	ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report Report,
 ) (list Outcomes[SubscriptionName], depths map[SubscriptionName]uint64, err error) {
 	list, err = Unsubscribe(ctx, admin.Preview(), names, report)
 	if err != nil {

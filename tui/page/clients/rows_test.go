@@ -67,7 +67,7 @@ func TestGroupOpensAndCloses(t *testing.T) {
 
 func TestGroupDisconnectsOnlyItsListedConnections(t *testing.T) {
 	d, c := startCluster(t, 80, 24, leakingClients()...)
-	require.Contains(t, d.Send("o", page.FilterMsg("leak"), "d").View(), "disconnect 2 connections of login shop")
+	require.Contains(t, d.Send("o", page.FilterMsg("leak"), "d").View(), `disconnect 2 connections of user "shop"`)
 	c.list = append(c.list, adminapi.Connection{ID: 6, Remote: "10.0.0.2:6", Login: "shop", Name: "leak"})
 	d.Context.Live.At = d.Context.Live.At.Add(refreshInterval)
 	d.Send(page.SnapshotMsg{}, "enter", "y")
