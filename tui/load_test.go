@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/data"
 	"baton/tui/page/pagetest"
 	"baton/tui/tuitest"
 )
@@ -99,4 +100,11 @@ func TestConsoleWithoutFilesLoadsNothing(t *testing.T) {
 	m := startModel(Config{Queues: &pagetest.Queues{}, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24)
 	settle(t, m, "6", "W")
 	require.Contains(t, m.View(), "this console cannot read files")
+}
+
+func TestCommandOfALoadHasNoAdminToken(t *testing.T) {
+	cfg := Config{Queues: &pagetest.Queues{}, CLI: data.CLI{Flags: "--zk z --token-file t", SendFlags: "--zk z"}}
+	m, _ := askToLoad(t, cfg, twoMessages)
+	require.Contains(t, m.View(), " z")
+	require.NotContains(t, m.View(), "token")
 }

@@ -69,6 +69,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 		Launched:     cfg.Launched,
 		ExportDir:    cfg.ExportDir,
 		Clipboard:    cfg.Clipboard,
+		SendFlags:    cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.SendFlags),
 		CommandFlags: cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.Flags),
 	}
 	r := newRouter(ctx, screens)

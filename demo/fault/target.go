@@ -13,23 +13,29 @@ const targetSeparator = "+"
 // ErrNoFollower is returned if a target needs more followers than the cluster has.
 var ErrNoFollower = errors.New("the cluster has no follower")
 
+// A TargetError says why a target is malformed. It wraps [ErrInvalid].
+type TargetError struct{ Reason string }
+
+func (e TargetError) Error() string { return ErrInvalid.Error() + ": " + e.Reason }
+func (e TargetError) Unwrap() error { return ErrInvalid }
+
 // ParseTarget returns the members of the target of an action. A target is one word, or a group of words that
 // are joined with "+", such as n1+n2. An empty target has no members.
 //
-// ParseTarget does not check that the members exist. It returns an error that wraps [ErrInvalid] if the
+// ParseTarget does not check that the members exist. It returns a [TargetError] if the
 // action takes no group, or if a member is empty or repeated. Only [FollowerNode] can be repeated.
 func (v Verb) ParseTarget(target string) ([]string, error) {
 	members := Members(target)
 	if IsGroup(target) && !v.TakesGroup() {
-		return nil, fmt.Errorf("%w: %s cannot be applied to a group of nodes, such as %q", ErrInvalid, v.Name, target)
+		return nil, TargetError{fmt.Sprintf("%s cannot be applied to a group of nodes, such as %q", v.Name, target)}
 	}
 	seen := map[string]bool{}
 	for _, member := range members {
 		if member == "" {
-			return nil, fmt.Errorf("%w: the group %q has an empty member; write a group as n1+n2, without spaces", ErrInvalid, target)
+			return nil, TargetError{fmt.Sprintf("the group %q has an empty member; write a group as n1+n2, without spaces", target)}
 		}
 		if seen[member] && member != FollowerNode {
-			return nil, fmt.Errorf("%w: the group %q names %q twice", ErrInvalid, target, member)
+			return nil, TargetError{fmt.Sprintf("the group %q names %q twice", target, member)}
 		}
 		seen[member] = true
 	}

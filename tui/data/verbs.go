@@ -55,6 +55,7 @@ type CLI struct {
 	Flags string // flags that locate the cluster; "" if the defaults suffice
 	// DemoFlags select a demo in all commands except baton chaos, which takes Flags.
 	DemoFlags string
+	SendFlags string // replace Flags in baton send, which takes no admin token
 }
 
 // Command returns the command line that runs the action on a target. The leader argument is the ID

@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -92,9 +93,8 @@ func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 			control.ErrInvalidRequest, v.Name, strings.Join(s.Targets(), ", "))
 	}
 	members, err := v.ParseTarget(name)
-	if err != nil {
-		cause := strings.TrimPrefix(err.Error(), fault.ErrInvalid.Error()+": ")
-		return "", fmt.Errorf("%w: %s", control.ErrInvalidRequest, cause)
+	if malformed, ok := errors.AsType[fault.TargetError](err); ok {
+		return "", fmt.Errorf("%w: %s", control.ErrInvalidRequest, malformed.Reason)
 	}
 	for _, member := range members {
 		switch {

@@ -21,7 +21,7 @@ type SavedFile struct{ Path, Queue string }
 // command returns the command that loads the file.
 func (f SavedFile) command() Command {
 	return Command{
-		name:     "send",
+		name:     sendCommand,
 		operands: []string{destination.QueueArgument(f.Queue)},
 		flags:    []string{"--load", escape.ShellQuote(f.Path)},
 	}

@@ -8,7 +8,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -63,11 +62,13 @@ type Command struct {
 	more     int // number of further commands of this form that the action needs
 }
 
+const sendCommand = "send"
+
 // maxOperands limits the operands that a command shows. More do not fit into a question.
 const maxOperands = 200
 
-// tokenFlag matches the flag --token-file with its quoted value.
-var tokenFlag = regexp.MustCompile(` --token-file (?:'[^']*'|\\'|[^' ])+`)
+// IsSend reports whether the command is baton send, which takes no admin token.
+func (c Command) IsSend() bool { return c.name == sendCommand }
 
 // Line returns the command with the flags that select the cluster, or "" for the zero value.
 func (c Command) Line(clusterFlags string) string {
@@ -77,9 +78,6 @@ func (c Command) Line(clusterFlags string) string {
 	operands := c.operands
 	if len(operands) > maxOperands {
 		operands = append(operands[:maxOperands:maxOperands], "...")
-	}
-	if c.name == "send" { // a messaging command takes no admin token
-		clusterFlags = tokenFlag.ReplaceAllString(clusterFlags, "")
 	}
 	flags := c.flags
 	if clusterFlags != "" {

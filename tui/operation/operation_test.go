@@ -22,8 +22,6 @@ func TestCommandQuotesTheTextOfUsers(t *testing.T) {
 		j.commandFor([]adminapi.QueueResult{{Queue: "--yes"}}).Line("--cluster c"))
 	c := Command{name: "subscription delete", operands: []string{"-", "--yes"}}
 	require.Equal(t, "baton subscription delete --cluster c -- - --yes", c.Line("--cluster c"))
-	c = Command{name: "send", operands: []string{"q"}}
-	require.Equal(t, "baton send q --zk z --login l", c.Line("--zk z --token-file "+escape.ShellQuote("ann's token")+" --login l"))
 }
 
 func TestPatternMatchesExactlyTheTargets(t *testing.T) {

@@ -73,6 +73,7 @@ type Context struct {
 	Past         string          // reason why changes are refused behind a view of the past; empty if the view is live
 	ExportDir    string          // directory for saved files; empty disables saving
 	CommandFlags string          // flags that select this cluster on the command line; may be empty
+	SendFlags    string          // replace CommandFlags in baton send
 	Clipboard    io.Writer       // terminal that receives OSC 52 sequences
 
 	// Open follows a link. The esc key then returns to the current screen.

@@ -82,7 +82,11 @@ func (c *Context) questionFor(plan *operation.Plan, done Done) *dialog.Confirm {
 
 // CommandLine returns a command for display, with the flags that select this cluster.
 func (c *Context) CommandLine(command operation.Command) string {
-	return component.Clean(command.Line(c.clusterFlags()))
+	flags := c.clusterFlags()
+	if command.IsSend() && (c.Live == nil || !c.Live.OfLessonCluster()) {
+		flags = c.SendFlags
+	}
+	return component.Clean(command.Line(flags))
 }
 
 // previewDialog stands in for a question until its preview has ended. It then shows the error of the preview, if any.

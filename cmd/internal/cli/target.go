@@ -70,12 +70,12 @@ func (t *Target) ContextName() string {
 }
 
 // Args returns the command-line flags that select the same cluster and the same credentials in another
-// command. It omits the values that a context or --config supplies.
-func (t *Target) Args() string {
+// command. It omits the values that a context or --config supplies, and the flags with the given names.
+func (t *Target) Args(omitted ...string) string {
 	fs := t.command.Flags()
 	var args []string
 	addIfSet := func(name string) {
-		if f := fs.Lookup(name); f != nil && f.Value.String() != "" {
+		if f := fs.Lookup(name); f != nil && f.Value.String() != "" && !slices.Contains(omitted, name) {
 			args = append(args, "--"+name, escape.ShellQuote(f.Value.String()))
 		}
 	}

@@ -292,7 +292,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	cliSettings := data.CLI{Flags: f.Args()}
+	cliSettings := data.CLI{Flags: f.Args(), SendFlags: f.Args("token-file")}
 	name := f.clusterName()
 
 	// Create the data source. It reads the election state from the nodes or from a ZooKeeper watch.

@@ -109,20 +109,19 @@ func (p *parser) explainSyntaxError(lines []string, err error) {
 	}
 }
 
-var missingValue = regexp.MustCompile(`^"(.*)" has no value`)
-
 // explainBareKey records an error and returns true if e is about words in braces that YAML reads as a key although
 // they have no colon. The words are in the given line.
 func (p *parser) explainBareKey(e strictyaml.LineError, line string) bool {
-	m := missingValue.FindStringSubmatch(e.Err.Error())
-	if m == nil || strings.Contains(line, m[1]+":") {
+	bare, ok := errors.AsType[strictyaml.NoValueError](e)
+	key := bare.Key
+	if !ok || strings.Contains(line, key+":") {
 		return false
 	}
-	if before, _, _ := strings.CutLast(line, m[1]); !strings.Contains(m[1], "：") && strings.HasSuffix(strings.TrimSpace(before), ",") {
-		p.failf(e.Line, "YAML reads %s as a key, because a comma ends a value in braces: put a text with a comma in quotes", quote(m[1]))
+	if before, _, _ := strings.CutLast(line, key); !strings.Contains(key, "：") && strings.HasSuffix(strings.TrimSpace(before), ",") {
+		p.failf(e.Line, "YAML reads %s as a key, because a comma ends a value in braces: put a text with a comma in quotes", quote(key))
 		return true
 	}
-	return p.rejectFullWidth(e.Line, m[1])
+	return p.rejectFullWidth(e.Line, key)
 }
 
 // wrongColon matches a word with a full-width colon, or with a colon that no ordinary space follows.

@@ -91,12 +91,23 @@ func parseDocument(text []byte) (*yaml.Node, error) {
 
 func isEmpty(n *yaml.Node) bool { return n.ShortTag() == "!!null" && n.Value == "" }
 
+func isBlank(n *yaml.Node) bool {
+	return n.ShortTag() == "!!null" || n.Kind == yaml.ScalarNode && strings.TrimSpace(n.Value) == ""
+}
+
+// A NoValueError is the cause of a [LineError] for a key whose value is null or blank.
+type NoValueError struct{ Key string }
+
+func (e NoValueError) Error() string {
+	return fmt.Sprintf("%q has no value: set one, or remove it", e.Key)
+}
+
 // checkNode rejects null and blank values, custom tags, complex keys and invalid merges in a YAML subtree.
 // Errors refer to the subtree by the given name.
 func checkNode(n *yaml.Node, name string) error {
 	tag := n.ShortTag()
 	switch {
-	case tag == "!!null", n.Kind == yaml.ScalarNode && strings.TrimSpace(n.Value) == "":
+	case isBlank(n):
 		return Errorf(n.Line, "%s has no value: set one, or remove it", name)
 	case !strings.HasPrefix(tag, "!!"), tag == "!!binary":
 		return Errorf(n.Line, "the YAML tag %s is not supported", tag)
@@ -126,6 +137,9 @@ func checkNode(n *yaml.Node, name string) error {
 func checkMappingValue(key, value *yaml.Node) error {
 	if key.ShortTag() == "!!merge" && !isMergeable(value) {
 		return Errorf(value.Line, "the merge key << needs a mapping or a list of mappings")
+	}
+	if isBlank(value) {
+		return LineError{value.Line, NoValueError{key.Value}}
 	}
 	return checkNode(value, fmt.Sprintf("%q", key.Value))
 }
