@@ -6,6 +6,14 @@ const (
 	HeaderShovel = "baton-shovel"
 	// HeaderBrokerID in CONNECTED identifies the cluster. It equals the broker ID of OpenWire.
 	HeaderBrokerID = "baton-broker-id"
+	// HeaderRestore with the value "true" in CONNECTED announces restores. In SEND, its value is the [HeaderBrokerID] of
+	// the cluster, and the message returns to a queue of that cluster without passing the queue's routes.
+	HeaderRestore = "baton-restore"
+	// HeaderCheckQueue in CONNECT names a queue, as in /queue/orders. CONNECTED then has HeaderSendDenial if the client may
+	// not send to that queue, or else HeaderRestoreDenial if it may not restore messages there. Both hold the reason.
+	HeaderCheckQueue    = "baton-check-queue"
+	HeaderSendDenial    = "baton-send-denial"
+	HeaderRestoreDenial = "baton-restore-denial"
 	// HeaderRelay with the value "true" in SUBSCRIBE declares that the consumer passes messages
 	// to another broker and not to an application.
 	HeaderRelay = "baton-relay"

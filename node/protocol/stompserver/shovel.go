@@ -11,6 +11,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
 	"baton/store/record"
 )
@@ -92,4 +93,34 @@ func (c *conn) restoreHistory(f *stomp.Frame, to []destination.Destination, m *r
 		Inherited:           inherited,
 		Redeliveries:        uint32(deliveries - 1),
 	})
+}
+
+// announceRestores adds [stomp.HeaderRestore] to a CONNECTED frame, and the answer to [stomp.HeaderCheckQueue].
+func (c *conn) announceRestores(connect, reply *stomp.Frame) {
+	reply.Set(stomp.HeaderRestore, "true")
+	to, err := panics.Parse(destination.Parse, connect.Get(stomp.HeaderCheckQueue))
+	if err != nil || !isOneQueue(to) {
+		return
+	}
+	switch send, restore := c.Session.Shovel.CheckQueue(to[0]); {
+	case send != nil:
+		reply.Set(stomp.HeaderSendDenial, send.Error())
+	case restore != nil:
+		reply.Set(stomp.HeaderRestoreDenial, restore.Error())
+	}
+}
+
+// restoreMessage handles a SEND frame with [stomp.HeaderRestore].
+func (c *conn) restoreMessage(f *stomp.Frame, to []destination.Destination, m record.Message, tx string) error {
+	if f.Get(stomp.HeaderRestore) != c.cfg.BrokerID {
+		return newRefusal("the %s header names another cluster", stomp.HeaderRestore)
+	}
+	if !isOneQueue(to) || c.plan.IsScheduled() {
+		return newRefusal("the %s header needs one queue as the destination, and no schedule", stomp.HeaderRestore)
+	}
+	return c.Session.Shovel.Restore(to[0], m, tx, f.Get("receipt"))
+}
+
+func isOneQueue(to []destination.Destination) bool {
+	return len(to) == 1 && to[0].Kind == destination.Queue
 }

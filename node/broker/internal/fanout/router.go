@@ -41,6 +41,7 @@ type Router struct {
 	from *dispatch.Peer // the sending session; nil if the broker itself sends
 
 	inMemoryOnly bool // see InMemoryOnly
+	skipsRoutes  bool // see SkipRoutes
 
 	resolver  route.Resolver
 	env       routeEnvironment
@@ -71,6 +72,9 @@ func NewRouter(g *Gate, from *dispatch.Peer) *Router {
 
 // isMigrating reports whether the sender bypasses routes and expiry policies.
 func (r *Router) isMigrating() bool { return r.from != nil && r.from.Migrating }
+
+// SkipRoutes sets whether the router treats every queue as one without a route. Expiry policies still apply.
+func (r *Router) SkipRoutes(skip bool) { r.skipsRoutes = skip }
 
 // Reset prepares the router for the next message. It releases the reservations of the current
 // message, unless addTo has moved them to a proposal.

@@ -35,5 +35,5 @@ func (r *Router) hasRoute(d destination.Destination) bool {
 	if d.Kind == destination.Topic {
 		return r.settingsOf(d).hasRoute
 	}
-	return r.hub.Config.Routes.Matches(d)
+	return !r.skipsRoutes && r.hub.Config.Routes.Matches(d)
 }

@@ -42,6 +42,35 @@ func (s *Session) mayMigrate(to []destination.Destination) error {
 	return nil
 }
 
+// Restore is like [Session.Send] for a message that returns to the queue from which it was exported. It bypasses the
+// routes of that queue, which the message has passed before, but not its expiry policy. If the queue has a route, the
+// client needs the permission to bypass it.
+func (sh Shovel) Restore(queue destination.Destination, m record.Message, tx, receipt string) error {
+	s := sh.session
+	to := []destination.Destination{queue}
+	err := s.checkSend(to)
+	if err == nil && s.core.cfg.Routes.Matches(queue) {
+		err = s.authorizeBypass(queue)
+	}
+	if err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	s.router.SkipRoutes(true) // a transaction does not route a send with one queue again; see Router.FinalLevel
+	defer s.router.SkipRoutes(false)
+	return s.Send(to, m, tx, receipt)
+}
+
+// CheckQueue returns the error with which the client's permissions would refuse a send to a queue, or else the one with which
+// they would refuse only [Shovel.Restore]. It records nothing.
+func (sh Shovel) CheckQueue(queue destination.Destination) (send, restore error) {
+	s := sh.session
+	send = s.checkSend([]destination.Destination{queue})
+	if send == nil && s.peer.User.Permissions != nil && s.core.cfg.Routes.Matches(queue) {
+		restore = s.peer.User.Permissions.MayBypass(queue)
+	}
+	return send, restore
+}
+
 // History is the delivery history of a message that a shovel copied from another broker.
 type History struct {
 	OriginalDestination    string // destination in STOMP notation, or "" if the message has none
