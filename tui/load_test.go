@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/client"
+	"baton/node/client/feed"
 	"baton/tui/data"
 	"baton/tui/page/pagetest"
 	"baton/tui/tuitest"
@@ -46,8 +48,36 @@ func TestLoadSendsTheSavedFileToItsQueue(t *testing.T) {
 	require.Equal(t, []string{"load orders " + twoMessages}, loadCalls(queues))
 	require.Contains(t, queues.Actions[len(queues.Actions)-1], "loaded 2 messages into queue orders from ")
 
-	settle(t, m, "W", "enter", ".2", "enter")
-	require.Contains(t, m.View(), "This creates the new queue orders.2.")
+	require.NotContains(t, m.View(), "load again")
+	require.NotContains(t, m.View(), "--load")
+	settle(t, m, "W", "enter")
+	require.Contains(t, m.View(), "the path is empty", "the prompt proposes no loaded file")
+}
+
+func TestLoadExpandsTheHomeDirectory(t *testing.T) {
+	home := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(home, "a.jsonl"), []byte(twoMessages), 0o600))
+	cfg := Config{Queues: &pagetest.Queues{}, Theme: plain(), Launched: true, ExportDir: t.TempDir(), Home: home}
+	m := startModel(cfg, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "6", "W", "~/a.jsonl", "enter", ".2", "enter")
+	require.Contains(t, m.View(), "load 2 messages into queue ")
+	require.Contains(t, m.View(), "This creates the new queue ")
+}
+
+// deniedLoad is a leader that refuses the sends of the console.
+type deniedLoad struct{ pagetest.Queues }
+
+func (*deniedLoad) CheckLoad(context.Context, string) (client.Peer, error) {
+	return client.Peer{SendDenial: "permission denied"}, nil
+}
+
+func TestLoadThatWouldFailIsNotOffered(t *testing.T) {
+	cfg := Config{Queues: &deniedLoad{}, Theme: plain(), Launched: true, ExportDir: t.TempDir()}
+	m := startModel(cfg, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "6", "down", "enter", "w")
+	require.Contains(t, m.View(), "cannot put the messages back: permission denied")
+	require.NotContains(t, m.View(), "load again")
+	require.NotContains(t, m.View(), "--load")
 }
 
 func TestLoadSendsOnlyWhatItsQuestionHasChecked(t *testing.T) {
@@ -74,12 +104,12 @@ type interruptedLoad struct {
 	err    error
 }
 
-func (q *interruptedLoad) Load(ctx context.Context, _ string, _ io.Reader, _ func(int)) (int, error) {
+func (q *interruptedLoad) Load(ctx context.Context, _ string, _ io.Reader, _ func(int)) (feed.Loaded, error) {
 	q.during()
 	if err := errors.Join(q.err, ctx.Err()); err != nil {
-		return 1, err
+		return feed.Loaded{Sent: 1}, err
 	}
-	return 2, nil
+	return feed.Loaded{Sent: 2}, nil
 }
 
 func TestLoadSurvivesAFailoverAndReportsARefusal(t *testing.T) {

@@ -67,6 +67,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 		Queues:       cfg.Queues,
 		Lessons:      cfg.Lesson,
 		Launched:     cfg.Launched,
+		Home:         cfg.Home,
 		ExportDir:    cfg.ExportDir,
 		Clipboard:    cfg.Clipboard,
 		SendFlags:    cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.SendFlags),

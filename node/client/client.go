@@ -83,6 +83,11 @@ type Peer struct {
 	Software   string // value of the "server" header in the CONNECTED frame
 	Shovel     bool   // the server has enabled the shovel extension
 	Connection int    // sequence number of the connection, starting at 1
+
+	Restores bool // the server supports [stomp.HeaderRestore]
+	// SendDenial and RestoreDenial say why the server would refuse a send or a restore to Config.CheckQueue. Both are ""
+	// if it would accept them, or if Restores is false.
+	SendDenial, RestoreDenial string
 }
 
 // IsActiveMQ reports whether the server is ActiveMQ Classic.
@@ -105,6 +110,10 @@ func (s *session) describePeer() Peer {
 		Software:   s.software,
 		Shovel:     s.shovel,
 		Connection: s.num,
+
+		Restores:      s.restores,
+		SendDenial:    s.sendDenial,
+		RestoreDenial: s.restoreDenial,
 	}
 }
 

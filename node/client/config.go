@@ -52,6 +52,8 @@ type Config struct {
 
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool
+	// CheckQueue, such as /queue/orders, is the subject of Peer.SendDenial and Peer.RestoreDenial. It requires Shovel.
+	CheckQueue string
 
 	Secure bool        // enables TLS; the scheme stomp+ssl:// sets it
 	TLS    *tls.Config // TLS settings if Secure is true; nil trusts the system's root CAs

@@ -179,6 +179,9 @@ func (c *Client) SendAsync(
 	return sendError(destination, err)
 }
 
+// ErrNoRestore means that a message with [stomp.HeaderRestore] was not sent, because the server would route it.
+var ErrNoRestore = errors.New("the leader's version would pass the message through the routes of its queue again; upgrade the leader first")
+
 // RefusedError is an ERROR frame from the server. It wraps [ErrRefused].
 type RefusedError struct {
 	Text string // the server's description of the error

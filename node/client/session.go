@@ -48,11 +48,14 @@ type session struct {
 	shovel   bool   // the server has enabled the shovel extension
 	batches  bool   // the server supports stomp.HeaderBatch
 	brokerID string // ID of the server's cluster; see Peer.BrokerID
-	epoch    uint64 // epoch of the leader; 0 if the server reports none
-	remote   string // resolved server address; see Peer.Remote
-	version  stomp.Version
-	beatOut  time.Duration // interval of the client's heartbeats; 0 disables them
-	beatIn   time.Duration // interval of the server's heartbeats; 0 disables them
+
+	restores                  bool   // see Peer.Restores
+	sendDenial, restoreDenial string // see Peer.SendDenial
+	epoch                     uint64 // epoch of the leader; 0 if the server reports none
+	remote                    string // resolved server address; see Peer.Remote
+	version                   stomp.Version
+	beatOut                   time.Duration // interval of the client's heartbeats; 0 disables them
+	beatIn                    time.Duration // interval of the server's heartbeats; 0 disables them
 
 	deliver   func(*stomp.Frame) // receives each MESSAGE frame; set by start
 	out       chan *stomp.Frame
@@ -84,6 +87,8 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.batches = connected.Get(stomp.HeaderBatch) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)
+	s.restores = connected.Get(stomp.HeaderRestore) == "true"
+	s.sendDenial, s.restoreDenial = connected.Get(stomp.HeaderSendDenial), connected.Get(stomp.HeaderRestoreDenial)
 	s.epoch, _ = strconv.ParseUint(connected.Get(stomp.HeaderEpoch), 10, 64) // other brokers send no epoch
 	// With TLS, a proxy may route one address to several servers.
 	if !c.cfg.Secure {
@@ -177,6 +182,9 @@ func (s *session) enqueueFrame(ctx context.Context, f *stomp.Frame) error {
 // must not block. If sendWithReceipt returns an error, the callback is not called.
 func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func(error)) (id string, err error) {
 	id = s.c.nextID()
+	if s.shovel && !s.restores && f.Get(stomp.HeaderRestore) != "" { // the server would ignore the header
+		return id, ErrNoRestore
+	}
 	// The header is the first one, so that a server that refuses a later header can name the frame.
 	f.Headers = slices.DeleteFunc(f.Headers, func(h stomp.Header) bool { return h.Name == "receipt" })
 	f.Headers = slices.Insert(f.Headers, 0, stomp.Header{Name: "receipt", Value: id})

@@ -144,28 +144,55 @@ func (s *Source) messagingConfig() (trace.Config, error) {
 	return cfg, nil
 }
 
-// Load sends exported messages to a queue, whose name is not escaped. It returns the number of confirmed messages, and
-// passes that number to progress. It waits for a leader and for room in the queue until ctx ends. The caller must pass
-// the result to [Source.RecordAction].
-func (s *Source) Load(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (int, error) {
+// connectLoader returns a client for loads into a queue, whose name is not escaped. The caller must close it.
+func (s *Source) connectLoader(queue string) (*client.Client, error) {
 	messaging, err := s.messagingConfig()
 	if err != nil {
-		return 0, err
+		return nil, err
+	}
+	if s.lacksLogin() { // the leader would report a refused login as a problem
+		return nil, errNoLogin
 	}
 	cfg, err := messaging.Client("console")
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	cfg.Resend = true
-	cfg.Shovel = true
-	conn, err := client.New(cfg)
+	cfg.Resend, cfg.Shovel, cfg.CheckQueue = true, true, destination.QueueNamed(queue).String()
+	return client.New(cfg)
+}
+
+var errNoLogin = errors.New("sending messages needs a login; start the console with --login and --passcode-file")
+
+// lacksLogin reports whether the leader accepts only messaging clients with credentials, and the console has none.
+func (s *Source) lacksLogin() bool {
+	snap, tls := s.Snapshot(), s.cfg.TLS
+	leader := snap.NodeByID(snap.Leader)
+	mayHaveCertificate := tls != nil && (tls.Certificates != nil || tls.GetClientCertificate != nil)
+	return leader != nil && leader.Status.Users != nil && leader.Status.Users.Anonymous == nil && s.cfg.Login == "" && !mayHaveCertificate
+}
+
+// CheckLoad logs in as [Source.Load] does, and returns what the leader says about a load into the queue.
+func (s *Source) CheckLoad(ctx context.Context, queue string) (client.Peer, error) {
+	conn, err := s.connectLoader(queue)
 	if err != nil {
-		return 0, err
+		return client.Peer{}, err
+	}
+	defer conn.Close()
+	return conn.Peer(ctx)
+}
+
+// Load sends exported messages to a queue, whose name is not escaped. It passes the number of confirmed messages to
+// progress. It waits for a leader and for room in the queue until ctx ends. The caller must pass the result to
+// [Source.RecordAction].
+func (s *Source) Load(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (feed.Loaded, error) {
+	conn, err := s.connectLoader(queue)
+	if err != nil {
+		return feed.Loaded{}, err
 	}
 	defer conn.Close()
 	sender := feed.NewSender(conn, feed.Config{To: destination.QueueNamed(queue).String(), Progress: progress})
 	err = sender.Load(ctx, messages)
-	return sender.Sent(), err
+	return sender.Loaded(), err
 }
 
 // Trace sends a test message through a dedicated queue and reports the timing of each stage.

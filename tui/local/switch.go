@@ -7,6 +7,8 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/adminapi"
+	"baton/node/client"
+	"baton/node/client/feed"
 	"baton/tui/data"
 )
 
@@ -149,8 +151,13 @@ func (s *Switch) QueuePolicy(ctx context.Context, queue string) (adminapi.QueueP
 // Audit implements page.Queues.
 func (s *Switch) Audit(ctx context.Context) (data.AuditLog, error) { return s.source().Audit(ctx) }
 
+// CheckLoad implements page.Queues.
+func (s *Switch) CheckLoad(ctx context.Context, queue string) (client.Peer, error) {
+	return s.source().CheckLoad(ctx, queue)
+}
+
 // Load implements page.Queues.
-func (s *Switch) Load(ctx context.Context, queue string, messages io.Reader, progress func(int)) (int, error) {
+func (s *Switch) Load(ctx context.Context, queue string, messages io.Reader, progress func(int)) (feed.Loaded, error) {
 	return s.source().Load(ctx, queue, messages, progress)
 }
 

@@ -40,6 +40,7 @@ type export struct {
 	admin   *adminapi.Client
 	report  Report
 	written int // number of messages, including those of a file that is not complete
+	unsaved Unsaved
 }
 
 // errNoMessage prevents an empty file.
@@ -67,9 +68,7 @@ func (e *export) run(ctx context.Context, create FileCreator) Result {
 			files++
 			saved.Done += p.Done
 			r.Summary = e.describeFile(queue, base, saved.Done, files)
-			r.Saved = SavedFile{Path: base + "." + ExportExt, Queue: queue}
-			r.Reverse = r.Saved.command()
-			r.Reverse.more = files - 1
+			r.offer(SavedFile{Path: base + "." + ExportExt, Queue: queue})
 		} else if !errors.Is(err, errNoMessage) && adminapi.CodeOf(err) != adminapi.CodeNoQueue {
 			break
 		}
@@ -79,7 +78,7 @@ func (e *export) run(ctx context.Context, create FileCreator) Result {
 		next++
 	}
 
-	r.Left = describeEnd(ctx, err)
+	r.Left, r.Unsaved = describeEnd(ctx, err), e.unsaved
 	if err != nil {
 		r.Left = append(r.Left, "Not saved: "+countAndName(mapped(e.Queues[next:], destination.DisplayQueue), "queue")+".")
 	}
@@ -94,6 +93,8 @@ func (e *export) run(ctx context.Context, create FileCreator) Result {
 
 // write writes the selected messages of a queue to out. Error: errNoMessage.
 func (e *export) write(ctx context.Context, queue string, refs, end []string, out io.Writer) (sum adminapi.Progress, err error) {
+	var skipped []string
+	skip := func(entry adminapi.ExportEntry) { skipped = append(skipped, entry.Skipped) }
 	parts := [][]string{nil}
 	if refs != nil {
 		parts = slices.Collect(slices.Chunk(refs, sets.RefsMax))
@@ -103,13 +104,19 @@ func (e *export) write(ctx context.Context, queue string, refs, end []string, ou
 		if selection != nil { // a bound alone is no selection, so the file of a whole queue can also have later messages
 			selection = selection.WithBefore(end)
 		}
-		p, err := e.admin.WriteExport(ctx, queue, selection, lineCounter{out, e}, nil)
+		p, err := e.admin.WriteExport(ctx, queue, selection, lineCounter{out, e}, skip)
 		if err != nil {
 			return sum, err
 		}
 		sum.Done += p.Done
 		sum.Kept += p.Kept
 		sum.Reason = cmp.Or(p.Reason, sum.Reason)
+	}
+	if skipped != nil {
+		if end, err = sets.FindEnd(ctx, e.admin, queue); err != nil {
+			return sum, err
+		}
+		e.unsaved = append(e.unsaved, omission{queue, skipped, end})
 	}
 	if sum.Done == 0 {
 		return sum, errNoMessage

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
+	"baton/node/client"
 	"baton/node/client/feed"
 )
 
@@ -59,6 +60,23 @@ func TestExportSavesItsSelection(t *testing.T) {
 	require.Equal(t, contents{"a": "x y", "b": "x y"}, l.queues())
 }
 
+// A fakeLoader confirms two messages, or one and a failure.
+type fakeLoader struct {
+	peer    client.Peer
+	failure error
+	sent    strings.Builder
+}
+
+func (f *fakeLoader) CheckLoad(context.Context, string) (client.Peer, error) { return f.peer, nil }
+
+func (f *fakeLoader) Load(_ context.Context, _ string, messages io.Reader, _ func(int)) (feed.Loaded, error) {
+	if f.failure != nil {
+		return feed.Loaded{Sent: 1}, f.failure
+	}
+	_, err := io.Copy(&f.sent, messages)
+	return feed.Loaded{Sent: 2}, err
+}
+
 func TestLoadSendsOnlyTheFileThatItHasChecked(t *testing.T) {
 	const twoMessages = `{"body":"a"}` + "\n" + `{"body":"b"}` + "\n"
 	l := startLeader(t)
@@ -67,15 +85,8 @@ func TestLoadSendsOnlyTheFileThatItHasChecked(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		require.NoError(t, os.Chtimes(path, at, at))
 	}
-	var sent strings.Builder
-	var failure error
-	send := func(_ context.Context, _ string, messages io.Reader, _ func(int)) (int, error) {
-		if failure != nil {
-			return 1, failure
-		}
-		_, err := io.Copy(&sent, messages)
-		return 2, err
-	}
+	send := &fakeLoader{}
+	sent := &send.sent
 	preview := Load(SavedFile{Path: path, Queue: "q"}, send)
 	require.ErrorIs(t, l.refusal(preview), os.ErrNotExist)
 	require.ErrorContains(t, l.refusal(Load(SavedFile{Path: filepath.Dir(path)}, send)), "not a regular file")
@@ -94,8 +105,8 @@ func TestLoadSendsOnlyTheFileThatItHasChecked(t *testing.T) {
 	require.Empty(t, sent.String())
 
 	write(twoMessages, modified)
-	require.Equal(t, "loaded 2 messages into queue q from "+path, l.run(plan).String())
+	require.Equal(t, "loaded 2 messages into queue q from "+path, l.run(plan).Summary)
 	require.Equal(t, twoMessages, sent.String())
-	failure = errors.New("the queue is full")
-	require.Regexp(t, "^incomplete: loaded 1 of 2 messages .* the queue is full. .* remove the earlier lines.$", l.run(plan).String())
+	send.failure = errors.New("the queue is full")
+	require.Regexp(t, "^incomplete: loaded 1 of 2 messages .* the queue is full. .* remove the earlier lines. Any", l.run(plan).String())
 }

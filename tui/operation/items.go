@@ -99,6 +99,9 @@ func Unsubscribe(subscriptions []sets.SubscriptionName) Preview {
 				more:     len(targets) - 1,
 			},
 			Subject: subjectOf(names),
+			deletes: Messages{Queues: mapped(targets, func(s sets.SubscriptionName) string {
+				return destination.Label(destination.Durable(s.ClientID, s.Name, 0))
+			})},
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 				list, err := sets.Unsubscribe(ctx, admin, targets, report.countItems(len(targets), noun))
 				return tallyOf(list, noun, name).result(ctx, "deleted", err)

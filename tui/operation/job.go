@@ -88,6 +88,10 @@ func (j job) preview(ctx context.Context, admin *adminapi.Client, report Report)
 		question.Text = append(question.Text, text...)
 	}
 	question.Text = append(question.Text, j.notes...)
+	if j.action != sets.Move {
+		question.deletes, question.refs = j.Messages, set.Refs
+		question.deletes.Queues = mapped(affected, func(r adminapi.QueueResult) string { return r.Queue })
+	}
 	question.Run = func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 		list, err := plan.Run(ctx, admin, j.countProgress(report, sum.Done))
 		return j.result(ctx, plan, list, err)
@@ -106,10 +110,7 @@ func findPattern(queues []string, existing []adminapi.Queue) string {
 		prefix = prefix[:strings.LastIndex(prefix[:len(prefix)-1], ".")+1]
 	}
 	pattern := prefix + ">"
-	selected := map[string]bool{}
-	for _, name := range queues {
-		selected[name] = true
-	}
+	selected := setOf(queues)
 	isOmitted := func(name string) bool { return !sets.MatchesPattern(pattern, name) }
 	isExtra := func(q adminapi.Queue) bool { return !selected[q.Name] && sets.MatchesPattern(pattern, q.Name) }
 	if prefix == "" || slices.ContainsFunc(queues, isOmitted) || slices.ContainsFunc(existing, isExtra) {
@@ -216,10 +217,7 @@ func (j job) describeTargets(
 		targets, err = j.origins(ctx, admin, report, mapped(affected, func(r adminapi.QueueResult) string { return r.Queue }))
 		text = []string{"The messages return to " + countAndName(mapped(targets, destination.DisplayQueue), "queue") + "."}
 	}
-	exists := map[string]bool{}
-	for _, q := range existing {
-		exists[q.Name] = true
-	}
+	exists := setOf(mapped(existing, func(q adminapi.Queue) string { return q.Name }))
 	created := slices.DeleteFunc(targets, func(name string) bool { return exists[name] || destination.QueueNamed(name).IsSubscription() })
 	if len(created) > 0 {
 		text = append(text, "This creates "+countAndName(mapped(created, destination.DisplayQueue), "new queue")+".")

@@ -7,9 +7,11 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/client"
 	"baton/node/client/feed"
 	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
@@ -27,12 +29,65 @@ func (f SavedFile) command() Command {
 	}
 }
 
-// A Loader sends exported messages to a queue, as [feed.Sender.Load] does. It returns the number of confirmed messages,
-// and also passes that number to progress while it runs.
-type Loader func(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (sent int, err error)
+// A Loader sends exported messages to a queue, whose name is not escaped.
+type Loader interface {
+	// CheckLoad logs in, and returns what the leader says about a load into the queue. It changes nothing.
+	CheckLoad(ctx context.Context, queue string) (client.Peer, error)
+	// Load is like [feed.Sender.Load]. It passes the number of confirmed messages to progress.
+	Load(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (feed.Loaded, error)
+}
 
-// Load returns the preview of sending the messages of a file to its queue. The preview checks every line.
-func Load(f SavedFile, send Loader) Preview {
+// checkTimeout limits [Loader.CheckLoad].
+const checkTimeout = 5 * time.Second
+
+var errSubscription = errors.New("no client can send to a durable subscription, so only a queue can take the messages")
+
+// checkTarget returns the leader's description of itself, or the reason why a load into the queue would fail.
+func checkTarget(ctx context.Context, loader Loader, queue string) (client.Peer, error) {
+	if destination.QueueNamed(queue).IsSubscription() {
+		return client.Peer{}, errSubscription
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	peer, err := loader.CheckLoad(ctx, queue)
+	if err == nil && peer.SendDenial != "" {
+		err = errors.New(peer.SendDenial)
+	}
+	return peer, err
+}
+
+// offer makes a file the one that the result of an export offers to load. A queue takes precedence over a subscription.
+func (r *Result) offer(f SavedFile) {
+	isSubscription := func(f SavedFile) bool { return destination.QueueNamed(f.Queue).IsSubscription() }
+	more := 0
+	if r.Saved.Path != "" && !isSubscription(r.Saved) {
+		if isSubscription(f) {
+			return
+		}
+		more = r.Reverse.more + 1
+	}
+	r.Saved, r.Reverse = f, f.command()
+	r.Reverse.more = more
+}
+
+// CheckLoad returns r. If the load that r offers would fail, the result has the reason instead of the offer.
+func (r Result) CheckLoad(ctx context.Context, loader Loader) Result {
+	if r.Saved.Path == "" {
+		return r
+	}
+	peer, err := checkTarget(context.WithoutCancel(ctx), loader, r.Saved.Queue) // a canceled export keeps its complete files
+	if err == nil && peer.RestoreDenial != "" {
+		err = errors.New(peer.RestoreDenial)
+	}
+	if err != nil {
+		r.Saved, r.Reverse = SavedFile{}, Command{}
+		r.Notes = append(slices.Clip(r.Notes), "This console cannot put the messages back: "+err.Error()+".")
+	}
+	return r
+}
+
+// Load returns the preview of sending the messages of a file to its queue. The preview checks every line, and the permissions.
+func Load(f SavedFile, loader Loader) Preview {
 	return func(ctx context.Context, admin *adminapi.Client, report Report) (*Plan, error) {
 		info, err := os.Stat(f.Path)
 		if err != nil {
@@ -41,9 +96,18 @@ func Load(f SavedFile, send Loader) Preview {
 		if !info.Mode().IsRegular() {
 			return nil, fmt.Errorf("%s is not a regular file: enter the path of one saved file", f.Path)
 		}
-		l := load{SavedFile: f, send: send, checked: info}
-		if l.total, err = l.count(ctx, report); err != nil {
+		peer, err := checkTarget(ctx, loader, f.Queue)
+		if err != nil {
 			return nil, err
+		}
+		l := &load{SavedFile: f, loader: loader, checked: info}
+		switch err := l.count(ctx, peer.BrokerID, report); {
+		case err != nil:
+			return nil, err
+		case l.returning > 0 && !peer.Restores:
+			return nil, client.ErrNoRestore
+		case l.returning > 0 && peer.RestoreDenial != "":
+			return nil, errors.New(peer.RestoreDenial)
 		}
 		queues, err := admin.Queues(ctx)
 		if err != nil {
@@ -55,6 +119,7 @@ func Load(f SavedFile, send Loader) Preview {
 		if !slices.ContainsFunc(queues, func(q adminapi.Queue) bool { return q.Name == f.Queue }) {
 			text[1] = "This creates the new queue " + name + "."
 		}
+		text = append(text, l.describeRoutes(), "Their expiry times are dropped. An expiry policy of the queue applies anew.")
 		return &Plan{
 			Title:         "load " + textfmt.Count(l.total, "message") + " into queue " + name,
 			Text:          text,
@@ -69,16 +134,29 @@ func Load(f SavedFile, send Loader) Preview {
 // A load is a file that a preview has checked.
 type load struct {
 	SavedFile
-	send    Loader
-	checked os.FileInfo
-	total   int // number of messages
+	loader    Loader
+	checked   os.FileInfo
+	total     int // number of messages
+	returning int // the part of total that was exported from this queue of this cluster
+}
+
+// describeRoutes returns the sentences of the question on the routes of the queue.
+func (l *load) describeRoutes() string {
+	switch l.returning {
+	case 0:
+		return "They are ordinary sends, so any routes of the queue apply."
+	case l.total:
+		return "They return to their original queue, and bypass its routes."
+	}
+	return fmt.Sprintf("Those that return to their original queue bypass its routes: %d of %d. The routes apply to the others.",
+		l.returning, l.total)
 }
 
 // errFileChanged means that a run would send other messages than its question has counted.
 var errFileChanged = errors.New("the file has changed since it was checked")
 
 // open opens the file. Error: errFileChanged.
-func (l load) open() (*os.File, error) {
+func (l *load) open() (*os.File, error) {
 	file, err := os.Open(l.Path)
 	if err != nil {
 		return nil, err
@@ -94,45 +172,55 @@ func (l load) open() (*os.File, error) {
 	return file, nil
 }
 
-// count returns the number of messages in the file. It fails if there is none, or if a line is invalid.
-func (l load) count(ctx context.Context, report Report) (total int, err error) {
+// count counts the messages in the file for a load into the given cluster. It fails if there is none, or if a line is invalid.
+func (l *load) count(ctx context.Context, cluster string, report Report) error {
 	file, err := l.open()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer file.Close()
+	to := destination.QueueNamed(l.Queue).String()
 	for line := range feed.Exported(file) {
 		if line.Err != nil {
-			return 0, fmt.Errorf("cannot load line %d of %s: %w", line.Number, l.Path, line.Err)
+			return fmt.Errorf("cannot load line %d of %s: %w", line.Number, l.Path, line.Err)
 		}
 		if ctx.Err() != nil {
-			return 0, ctx.Err()
+			return ctx.Err()
 		}
-		total++
-		report(textfmt.Count(total, "message") + " read")
+		l.total++
+		if line.ReturnsTo(cluster, to) {
+			l.returning++
+		}
+		report(textfmt.Count(l.total, "message") + " read")
 	}
-	if total == 0 {
-		return 0, fmt.Errorf("%s has no message", l.Path)
+	if l.total == 0 {
+		return fmt.Errorf("%s has no message", l.Path)
 	}
-	return total, nil
+	return nil
 }
 
-func (l load) run(ctx context.Context, _ *adminapi.Client, report Report) Result {
+func (l *load) run(ctx context.Context, _ *adminapi.Client, report Report) Result {
 	of := func(sent int) string { return fmt.Sprintf("%d of %s", sent, textfmt.Count(l.total, "message")) }
 	file, err := l.open()
 	if err != nil {
 		return Result{Summary: "loaded no messages", Left: []string{"Nothing was changed: " + err.Error() + "."}}
 	}
 	defer file.Close()
-	sent, err := l.send(ctx, l.Queue, io.LimitReader(file, l.checked.Size()), func(sent int) { report(of(sent)) })
+	loaded, err := l.loader.Load(ctx, l.Queue, io.LimitReader(file, l.checked.Size()), func(sent int) { report(of(sent)) })
 
 	place := " into queue " + destination.DisplayQueue(l.Queue) + " from " + l.Path
-	if err != nil {
-		left := []string{"The load stopped: " + err.Error() + "."}
-		if sent > 0 {
-			left = append(left, "Before you load the file again, remove the earlier lines.")
-		}
-		return Result{Summary: "loaded " + of(sent) + place, Left: left, Changed: true}
+	r := Result{Summary: "loaded " + textfmt.Count(loaded.Sent, "message") + place, Changed: true}
+	if loaded.Restored > 0 {
+		r.Notes = []string{loaded.DescribeRestored()}
 	}
-	return Result{Summary: "loaded " + textfmt.Count(sent, "message") + place, Changed: true}
+	if ordinary := loaded.Sent - loaded.Restored; ordinary > 0 {
+		r.Notes = append(r.Notes, "Any routes of the queue applied to "+textfmt.Count(ordinary, "message")+".")
+	}
+	if err != nil {
+		r.Summary, r.Left = "loaded "+of(loaded.Sent)+place, []string{"The load stopped: " + err.Error() + "."}
+		if loaded.Sent > 0 {
+			r.Left = append(r.Left, "Before you load the file again, remove the earlier lines.")
+		}
+	}
+	return r
 }

@@ -57,10 +57,7 @@ func (m Messages) resolve(ctx context.Context, admin *adminapi.Client, report Re
 func (m Messages) findRefs(ctx context.Context, admin *adminapi.Client, report Report) (refs []string, err error) {
 	if m.Groups != nil {
 		groups, err := dlq.Summarize(ctx, &scanner{admin: admin, report: report}, m.Queues[0], dlq.Filter{})
-		selected := map[string]bool{}
-		for _, g := range m.Groups {
-			selected[g.Key] = true
-		}
+		selected := setOf(mapped(m.Groups, func(g *dlq.Group) string { return g.Key }))
 		for _, g := range groups {
 			if selected[g.Key] {
 				refs = append(refs, g.Refs()...)

@@ -31,15 +31,20 @@ type Plan struct {
 	FollowsLeader bool
 	// Run performs the action. It ends early if ctx ends.
 	Run func(ctx context.Context, admin *adminapi.Client, report Report) Result
+
+	deletes Messages // the messages that the run deletes, for [Unsaved.Warn]
+	refs    []string // the references of those messages, or nil if deletes needs none
 }
 
 // A Result says what a run has done.
 type Result struct {
 	Summary string    // what was done, such as "deleted 2 of 3 queues"
 	Left    []string  // what was not done, and why; empty if the run is complete
+	Notes   []string  // what else the user must read
 	Changed bool      // the run has changed the cluster, or may have
-	Reverse Command   // the command that loads saved messages; zero for other actions
-	Saved   SavedFile // the last file of an export; zero for other actions
+	Reverse Command   // the command that loads Saved; zero if that is zero
+	Saved   SavedFile // the last file of an export that can be loaded into its queue, or zero
+	Unsaved Unsaved   // the selected messages that an export cannot represent
 	End     []string  // the bound of the messages of a single queue; see [Messages.End]
 	// Recheck, if not nil, asks a leader about the targets whose outcome is unknown. It changes nothing, and returns a
 	// sentence that says what remains.
@@ -48,10 +53,14 @@ type Result struct {
 
 // String returns the result on one line.
 func (r Result) String() string {
-	if len(r.Left) == 0 {
-		return r.Summary
+	text := r.Summary
+	if len(r.Left) > 0 {
+		text = "incomplete: " + text
 	}
-	return "incomplete: " + r.Summary + ". " + strings.Join(r.Left, " ")
+	if rest := slices.Concat(r.Left, r.Notes); len(rest) > 0 {
+		text += ". " + strings.Join(rest, " ")
+	}
+	return text
 }
 
 // A Command is a command line of baton. Its operands and flags are quoted for the shell.

@@ -14,6 +14,7 @@ import (
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
+	"baton/tui/operation"
 	"baton/tui/style"
 )
 
@@ -64,6 +65,7 @@ type Context struct {
 
 	running *runningOperation // nil if there is none
 	outcome *outcome          // result of an earlier operation that is still shown or checked; may be nil
+	unsaved operation.Unsaved // what the exports of this console have omitted
 
 	Base         context.Context // parent context of all commands
 	Queues       Queues          // queue operations; nil if queues cannot be accessed
@@ -72,6 +74,7 @@ type Context struct {
 	ReadOnly     string          // reason why changes to the cluster are refused; empty if they are allowed
 	Past         string          // reason why changes are refused behind a view of the past; empty if the view is live
 	ExportDir    string          // directory for saved files; empty disables saving
+	Home         string          // directory for ~ in a path; empty if it is unknown
 	CommandFlags string          // flags that select this cluster on the command line; may be empty
 	SendFlags    string          // replace CommandFlags in baton send
 	Clipboard    io.Writer       // terminal that receives OSC 52 sequences
@@ -223,8 +226,7 @@ type Queues interface {
 	// Browse returns the messages unchanged, so the caller must escape their texts.
 	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
 	Publish(ctx context.Context, queue, text string) (id string, err error)
-	// Load is an [operation.Loader].
-	Load(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (sent int, err error)
+	operation.Loader
 	// Connections returns the clients that consume from the queue, or all clients if queue is empty.
 	Connections(ctx context.Context, queue string) ([]adminapi.Connection, error)
 	// Blocks returns the active blocks on clients, oldest first.

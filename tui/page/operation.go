@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -83,7 +84,7 @@ func (c *Context) Start(plan *operation.Plan, done Done) tea.Cmd {
 		if admin, err := queues.Leader(); err != nil {
 			result = operation.Result{Summary: "did not " + plan.Title, Left: []string{"Nothing was changed: " + err.Error() + "."}}
 		} else {
-			result = plan.Run(ctx, admin, run.report)
+			result = plan.Run(ctx, admin, run.report).CheckLoad(ctx, queues)
 		}
 		queues.RecordAction(result.String(), result.Changed)
 		return callbackMsg(func() tea.Cmd { return tea.Batch(c.finishOperation(run, result), done(result)) })
@@ -97,7 +98,8 @@ func (c *Context) refuseSecondOperation() tea.Cmd {
 // finishOperation shows a result. The status line suffices unless the user must read or do more.
 func (c *Context) finishOperation(run *runningOperation, result operation.Result) tea.Cmd {
 	c.running = nil
-	if len(result.Left) == 0 && c.CommandLine(result.Reverse) == "" {
+	c.unsaved = c.unsaved.With(result.Unsaved)
+	if len(result.Left)+len(result.Notes) == 0 && c.CommandLine(result.Reverse) == "" {
 		return c.Status.Info(result.Summary)
 	}
 	c.outcome = &outcome{Result: result, title: run.title}
@@ -208,7 +210,7 @@ func (c *Context) RenderOperation(maxRows int) []string {
 		}
 		box.Footer = t.Paint(style.Dim, "esc close")
 		lines = append(wrapText(t, style.Text, o.Summary, w), wrapText(t, style.Strong, o.remainder, w)...)
-		for _, text := range o.Left {
+		for _, text := range slices.Concat(o.Left, o.Notes) {
 			lines = append(lines, wrapText(t, style.Text, text, w)...)
 		}
 		if o.Saved.Path != "" && c.ReadOnly == "" && c.Screen == QueueScreen {

@@ -35,13 +35,13 @@ func (c *Context) Ask(title string, preview operation.Preview, done Done) tea.Cm
 	ctx, cancel := context.WithCancel(c.Base)
 	d := &previewDialog{title: title, cancel: cancel}
 	c.Dialogs.Push(d)
-	queues := c.Queues
+	queues, unsaved := c.Queues, c.unsaved
 	return func() tea.Msg {
 		defer cancel()
 		var plan *operation.Plan
 		admin, err := queues.Leader()
 		if err == nil {
-			plan, err = preview(ctx, admin, d.report)
+			plan, err = unsaved.Warn(preview)(ctx, admin, d.report)
 		}
 		return callbackMsg(func() tea.Cmd {
 			d.err = err

@@ -61,7 +61,7 @@ func (f *serveFlags) withAddress(cfg serve.Config) serve.Config {
 // runConsole runs the console until it ends. With --serve, it also shares the console with SSH
 // viewers. The course may be nil.
 func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui.Config, course *runner.Course) error {
-	cfg.ExportDir = statePath("reports")
+	cfg.ExportDir, cfg.Home = statePath("reports"), cli.Home()
 	if f.listen == "" {
 		return consoleError(tui.Run(ctx, cfg))
 	}

@@ -270,6 +270,11 @@ ID, and loses its expiration time. --header replaces a header in every message.
 The command stops at the first line that it cannot load, and reports the number
 of that line.
 
+A message that returns to the queue and the cluster of its export bypasses the
+queue's routes, which it has already passed. If the queue has a route, this needs
+the permission bypass. Any other load is an ordinary send. Expiry policies apply
+to both.
+
 In a node's container, add --login, because a node's certificate does not permit
 sending. Pipe the password to --passcode-file /dev/stdin, and use --body.
 
@@ -354,7 +359,7 @@ func SendCommand() *cobra.Command {
 			default:
 				err = sendStdin(cmd, s, source)
 			}
-			return f.reportSend(cmd, cfg.To, s.Sent(), err)
+			return f.reportSend(cmd, cfg.To, s.Loaded(), err)
 		},
 	}
 	f.addFlags(c)
@@ -406,13 +411,18 @@ func newRetryReporter(w io.Writer) func(error) {
 }
 
 // reportSend prints the summary of a send that ended with err, and returns the command's error.
-func (f *clientFlags) reportSend(cmd *cobra.Command, to string, sent int, err error) error {
+func (f *clientFlags) reportSend(cmd *cobra.Command, to string, count feed.Loaded, err error) error {
 	if errors.Is(err, feed.ErrUnconfirmed) {
 		err = fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context()))
 		err = cli.Exit(cli.ExitUnreachable, adminapi.WithCode(adminapi.CodeTimeout, err))
 	}
-	result := map[string]any{"sent": sent, "destination": destination.EscapeInput(to)}
-	return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", sent, destination.Display(to)))
+	result := map[string]any{"sent": count.Sent, "destination": destination.EscapeInput(to)}
+	line := fmt.Sprintf("%d sent to %s", count.Sent, destination.Display(to))
+	if count.Restored > 0 {
+		result["bypassed_routes"] = count.Restored
+		line += "\n" + count.DescribeRestored()
+	}
+	return printSummary(cmd, result, clientError(err), line)
 }
 
 // explainStall returns the likely reason why a send was not confirmed.

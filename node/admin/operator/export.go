@@ -16,10 +16,15 @@ import (
 func (o Operator) Export(
 	ctx context.Context, queue string, s *adminapi.Selection, write func(adminapi.ExportEntry) error,
 ) (adminapi.Progress, error) {
+	service, err := o.cfg.Service()
+	if err != nil {
+		return adminapi.Progress{}, toAPIError(err)
+	}
+	cluster := service.Broker.Origin().ID
 	return callBroker(o, skipIndexWait, func(a *broker.Admin) (adminapi.Progress, error) {
 		var frames stompserver.Exporter
 		return a.Export(ctx, queue, s, func(m broker.ExportedMessage) (refusal string, err error) {
-			line, err := formatExported(&frames, queue, m)
+			line, err := formatExported(&frames, cluster, queue, m)
 			if err != nil {
 				skipped := adminapi.ExportEntry{Skipped: m.Ref.String(), Reason: err.Error()}
 				return "the export format cannot represent some messages", write(skipped)
@@ -30,7 +35,7 @@ func (o Operator) Export(
 }
 
 // formatExported returns the line of a message in an export. It recovers from panics, because the body is untrusted input.
-func formatExported(frames *stompserver.Exporter, queue string, m broker.ExportedMessage) (line []byte, err error) {
+func formatExported(frames *stompserver.Exporter, cluster, queue string, m broker.ExportedMessage) (line []byte, err error) {
 	defer panics.Recover(&err)
 	frame, err := frames.Frame(&broker.Delivery{
 		Message:      m.Message,
@@ -42,5 +47,5 @@ func formatExported(frames *stompserver.Exporter, queue string, m broker.Exporte
 	if err != nil {
 		return nil, err
 	}
-	return export.FormatFrame(frame)
+	return export.FormatFrame(frame, cluster)
 }

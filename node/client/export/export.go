@@ -25,6 +25,10 @@ const (
 	bodyNone     = "none"      // a JMS Message, which has no body
 )
 
+// headerCluster is the entry of headers that records the cluster of a message. A load never sends it. It is not a key of the
+// line, because earlier builds refuse unknown keys.
+const headerCluster = "baton-cluster"
+
 // line is one exported message.
 type line struct {
 	ID            string            `json:"id"`
@@ -41,12 +45,12 @@ type line struct {
 // first value. It fails if the line cannot represent a header or a JMS property. JMS properties have
 // their types only if the subscription has the header [stomp.HeaderExport].
 func Format(m *client.Message) ([]byte, error) {
-	return format(m, m.Peer().Shovel)
+	return format(m, m.Peer())
 }
 
-// format implements Format. hasShovel is true if the broker has the shovel extension.
-func format(m *client.Message, hasShovel bool) ([]byte, error) {
-	l, err := newLine(m, hasShovel)
+// format implements Format for a message from the given broker.
+func format(m *client.Message, from client.Peer) ([]byte, error) {
+	l, err := newLine(m, from)
 	if err != nil {
 		return nil, fmt.Errorf("cannot export message %s: %w; use \"baton queue migrate\" or \"baton queue move\"", m.ID, err)
 	}
@@ -54,7 +58,7 @@ func format(m *client.Message, hasShovel bool) ([]byte, error) {
 	return l.appendJSON(make([]byte, 0, len(m.Body)+headerBytes*len(l.Headers))), nil
 }
 
-func newLine(m *client.Message, hasShovel bool) (*line, error) {
+func newLine(m *client.Message, from client.Peer) (*line, error) {
 	l := &line{
 		ID:            m.ID,
 		Destination:   m.Destination,
@@ -69,8 +73,12 @@ func newLine(m *client.Message, hasShovel bool) (*line, error) {
 		}
 	}
 
+	if from.Restores && from.BrokerID != "" && strings.HasPrefix(m.Destination, "/queue/") {
+		l.Headers[headerCluster] = from.BrokerID
+	}
+
 	var portable jms.Portable
-	if hasShovel { // without the shovel extension, a producer could have forged the headers
+	if from.Shovel { // without the shovel extension, a producer could have forged the headers
 		var err error
 		portable, err = jms.ParsePortable(m.Get)
 		if err != nil {
@@ -114,6 +122,14 @@ type Message struct {
 	Body    []byte
 	// NeedsShovel is true if the message has JMS types, which a broker without the shovel extension would lose.
 	NeedsShovel bool
+	// Cluster is the broker ID of the cluster that has exported the message, or "" if the line records none. Destination
+	// is the place of the message there, such as /queue/orders.
+	Cluster, Destination string
+}
+
+// ReturnsTo reports whether a load into a destination of a cluster puts the message back where it was.
+func (m Message) ReturnsTo(cluster, destination string) bool {
+	return m.Cluster != "" && m.Cluster == cluster && m.Destination == destination
 }
 
 // Parse converts a line of [Format] to a new message. It omits the headers that describe the old delivery, and
@@ -141,12 +157,15 @@ func Parse(text []byte) (Message, error) {
 	m := Message{
 		Headers:     map[string]string{},
 		Body:        body,
+		Destination: l.Destination,
 		NeedsShovel: portable.Properties != nil || portable.NullText || portable.Kind == jms.Message,
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Headers)) {
 		_, isProperty := l.PropertyTypes[name]
 		switch {
 		case isProperty:
+		case name == headerCluster:
+			m.Cluster = l.Headers[name]
 		case strings.HasPrefix(name, propertyPrefix):
 			return Message{}, fmt.Errorf("the header %q needs an entry in property_types", name)
 		case name == "" || strings.ContainsRune(name+l.Headers[name], 0):

@@ -15,6 +15,7 @@ import (
 
 	"baton/node/client"
 	"baton/node/pkg/sleep"
+	"baton/node/protocol/stomp"
 )
 
 // A batch ends when it reaches one of these limits. They also bound the input that is read ahead, and the
@@ -43,7 +44,7 @@ type Sender struct {
 
 	stream  *client.Stream // nil without a window
 	batcher client.Batcher
-	lines   []int // inputMessage.line of each message that the sender has taken; only for Load
+	lines   []loadedLine // one for each message that the sender has taken; only for Load
 }
 
 // inputMessage is a message of the input, or the error at which the input ends.
@@ -93,7 +94,7 @@ func (s *Sender) sendEach(ctx context.Context, input iter.Seq[inputMessage]) err
 		var inputErr error
 		for _, m := range batch {
 			if m.line > 0 {
-				s.lines = append(s.lines, m.line)
+				s.lines = append(s.lines, loadedLine{m.line, m.Headers[stomp.HeaderRestore] != ""})
 			}
 			inputErr = m.err
 			if inputErr != nil {

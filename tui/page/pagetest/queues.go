@@ -12,6 +12,8 @@ import (
 	"baton/demo/trace"
 	"baton/node/adminapi"
 	"baton/node/adminapi/dlq"
+	"baton/node/client"
+	"baton/node/client/feed"
 	"baton/tui/page"
 )
 
@@ -249,11 +251,14 @@ func (s *Queues) Topics(context.Context) ([]adminapi.Topic, error) {
 	}, s.Err
 }
 
+// CheckLoad implements [page.Queues]. It permits every load.
+func (s *Queues) CheckLoad(context.Context, string) (client.Peer, error) { return client.Peer{}, nil }
+
 // Load implements [page.Queues]. It confirms each line.
-func (s *Queues) Load(_ context.Context, queue string, messages io.Reader, _ func(int)) (int, error) {
+func (s *Queues) Load(_ context.Context, queue string, messages io.Reader, _ func(int)) (feed.Loaded, error) {
 	text, err := io.ReadAll(messages)
 	s.Calls = append(s.Calls, "load "+queue+" "+string(text))
-	return bytes.Count(text, []byte("\n")), cmp.Or(err, s.Err)
+	return feed.Loaded{Sent: bytes.Count(text, []byte("\n"))}, cmp.Or(err, s.Err)
 }
 
 // Trace implements [page.Queues].

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"path/filepath"
 	"strings"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -25,16 +26,24 @@ func (p *Page) loadBinding() keymap.Binding {
 	}
 }
 
-// promptLoad asks for a file and a queue, and then for confirmation. It proposes the last saved file, and its queue.
+// promptLoad asks for a file and a queue, and then for confirmation. It proposes the last saved file and its queue, until a
+// load has run.
 func (p *Page) promptLoad() tea.Cmd {
 	saved := p.saved
 	shown := escape.ParseName(cmp.Or(p.name, p.list.Selected(p.ctx.Snap)))
+	if destination.QueueNamed(shown).IsSubscription() {
+		shown = ""
+	}
 	return p.ctx.OpenDialog(&dialog.Prompt{
 		Title: "load messages",
 		Input: dialog.NewInput(saved.Path, maxInputLength),
 		Text:  "Enter the path of a file that the key w or baton queue export has written.",
 		OnSubmit: func(path string) tea.Cmd {
-			switch path = strings.TrimSpace(path); path {
+			path = strings.TrimSpace(path)
+			if rest, ok := strings.CutPrefix(path, "~/"); ok && p.ctx.Home != "" {
+				path = filepath.Join(p.ctx.Home, rest)
+			}
+			switch path {
 			case "":
 				return p.ctx.Status.Info("not loaded: the path is empty")
 			case saved.Path:
@@ -55,7 +64,12 @@ func (p *Page) promptLoadTarget(f operation.SavedFile) tea.Cmd {
 			if f.Queue, err = destination.ParseQueue(escape.ParseName(strings.TrimSpace(text))); err != nil {
 				return p.ctx.Status.Error("not loaded: " + err.Error())
 			}
-			return p.ctx.Ask("load messages", operation.Load(f, p.ctx.Queues.Load), p.reloadAfter)
+			return p.ctx.Ask("load messages", operation.Load(f, p.ctx.Queues), func(r operation.Result) tea.Cmd {
+				if r.Changed { // a second load of the file would store duplicates
+					p.saved = operation.SavedFile{}
+				}
+				return p.reloadAfter(r)
+			})
 		},
 	})
 }

@@ -43,7 +43,7 @@ func classify(name string) Class {
 		return Reserved | Field | History | NotLoaded
 	case "JMSXGroupFirstForConsumer":
 		return Reserved | Field | NotLoaded | NotForwarded
-	case "baton-copy-id", "baton-opaque":
+	case "baton-copy-id", "baton-opaque", "baton-cluster":
 		return Reserved | Shovel | NotLoaded | NotForwarded
 	case "baton-inherited":
 		return Reserved | Shovel | History | NotLoaded
