@@ -58,8 +58,7 @@ func DeleteSchedules(find func(context.Context, Report) ([]adminapi.Schedule, er
 			Subject: subjectOf(ids),
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 				list, err := sets.DeleteScheduleIDs(ctx, admin, mapped(ids, escape.ParseName), report.countItems(len(ids), noun))
-				id := func(f adminapi.ScheduleFilter) string { return escape.Argument(f.ID) }
-				return tallyOf(list, noun, id).result(ctx, "deleted", err)
+				return tallyOf(list, noun, escape.Argument).result(ctx, "deleted", err)
 			},
 		}, nil
 	}
@@ -100,6 +99,9 @@ func Unsubscribe(subscriptions []sets.SubscriptionName) Preview {
 				more:     len(targets) - 1,
 			},
 			Subject: subjectOf(names),
+			deletes: Messages{Queues: mapped(targets, func(s sets.SubscriptionName) string {
+				return destination.Label(destination.Durable(s.ClientID, s.Name, 0))
+			})},
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 				list, err := sets.Unsubscribe(ctx, admin, targets, report.countItems(len(targets), noun))
 				return tallyOf(list, noun, name).result(ctx, "deleted", err)

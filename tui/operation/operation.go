@@ -8,7 +8,6 @@ package operation
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -32,15 +31,20 @@ type Plan struct {
 	FollowsLeader bool
 	// Run performs the action. It ends early if ctx ends.
 	Run func(ctx context.Context, admin *adminapi.Client, report Report) Result
+
+	deletes Messages // the messages that the run deletes, for [Unsaved.Warn]
+	refs    []string // the references of those messages, or nil if deletes needs none
 }
 
 // A Result says what a run has done.
 type Result struct {
 	Summary string    // what was done, such as "deleted 2 of 3 queues"
 	Left    []string  // what was not done, and why; empty if the run is complete
+	Notes   []string  // what else the user must read
 	Changed bool      // the run has changed the cluster, or may have
-	Reverse Command   // the command that loads saved messages; zero for other actions
-	Saved   SavedFile // the last file of an export; zero for other actions
+	Reverse Command   // the command that loads Saved; zero if that is zero
+	Saved   SavedFile // the last file of an export that can be loaded into its queue, or zero
+	Unsaved Unsaved   // the selected messages that an export cannot represent
 	End     []string  // the bound of the messages of a single queue; see [Messages.End]
 	// Recheck, if not nil, asks a leader about the targets whose outcome is unknown. It changes nothing, and returns a
 	// sentence that says what remains.
@@ -49,10 +53,14 @@ type Result struct {
 
 // String returns the result on one line.
 func (r Result) String() string {
-	if len(r.Left) == 0 {
-		return r.Summary
+	text := r.Summary
+	if len(r.Left) > 0 {
+		text = "incomplete: " + text
 	}
-	return "incomplete: " + r.Summary + ". " + strings.Join(r.Left, " ")
+	if rest := slices.Concat(r.Left, r.Notes); len(rest) > 0 {
+		text += ". " + strings.Join(rest, " ")
+	}
+	return text
 }
 
 // A Command is a command line of baton. Its operands and flags are quoted for the shell.
@@ -63,11 +71,13 @@ type Command struct {
 	more     int // number of further commands of this form that the action needs
 }
 
+const sendCommand = "send"
+
 // maxOperands limits the operands that a command shows. More do not fit into a question.
 const maxOperands = 200
 
-// tokenFlag matches the flag --token-file with its quoted value.
-var tokenFlag = regexp.MustCompile(` --token-file (?:'[^']*'|\\'|[^' ])+`)
+// IsSend reports whether the command is baton send, which takes no admin token.
+func (c Command) IsSend() bool { return c.name == sendCommand }
 
 // Line returns the command with the flags that select the cluster, or "" for the zero value.
 func (c Command) Line(clusterFlags string) string {
@@ -77,9 +87,6 @@ func (c Command) Line(clusterFlags string) string {
 	operands := c.operands
 	if len(operands) > maxOperands {
 		operands = append(operands[:maxOperands:maxOperands], "...")
-	}
-	if c.name == "send" { // a messaging command takes no admin token
-		clusterFlags = tokenFlag.ReplaceAllString(clusterFlags, "")
 	}
 	flags := c.flags
 	if clusterFlags != "" {
@@ -117,12 +124,19 @@ func withRest(lines []string, total uint64) []string {
 
 // countAndName counts items and names the first ones, as in "5 queues (a, b, c, ...)".
 func countAndName(names []string, noun string) string {
+	return textfmt.Count(len(names), noun) + firstNames(names)
+}
+
+// firstNames returns the first names in parentheses, after a space. It returns "" if there are none.
+func firstNames(names []string) string {
 	const maxNames = 3
-	list := strings.Join(names[:min(len(names), maxNames)], ", ")
-	if len(names) > maxNames {
-		list += ", ..."
+	if len(names) == 0 {
+		return ""
 	}
-	return textfmt.Count(len(names), noun) + " (" + list + ")"
+	if len(names) > maxNames {
+		names = append(names[:maxNames:maxNames], "...")
+	}
+	return " (" + strings.Join(names, ", ") + ")"
 }
 
 // nameOrCount names a single item with its noun, and counts several items.

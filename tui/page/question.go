@@ -35,13 +35,13 @@ func (c *Context) Ask(title string, preview operation.Preview, done Done) tea.Cm
 	ctx, cancel := context.WithCancel(c.Base)
 	d := &previewDialog{title: title, cancel: cancel}
 	c.Dialogs.Push(d)
-	queues := c.Queues
+	queues, unsaved := c.Queues, c.unsaved
 	return func() tea.Msg {
 		defer cancel()
 		var plan *operation.Plan
 		admin, err := queues.Leader()
 		if err == nil {
-			plan, err = preview(ctx, admin, d.report)
+			plan, err = unsaved.Warn(preview)(ctx, admin, d.report)
 		}
 		return callbackMsg(func() tea.Cmd {
 			d.err = err
@@ -82,7 +82,11 @@ func (c *Context) questionFor(plan *operation.Plan, done Done) *dialog.Confirm {
 
 // CommandLine returns a command for display, with the flags that select this cluster.
 func (c *Context) CommandLine(command operation.Command) string {
-	return component.Clean(command.Line(c.clusterFlags()))
+	flags := c.clusterFlags()
+	if command.IsSend() && (c.Live == nil || !c.Live.OfLessonCluster()) {
+		flags = c.SendFlags
+	}
+	return component.Clean(command.Line(flags))
 }
 
 // previewDialog stands in for a question until its preview has ended. It then shows the error of the preview, if any.
