@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -98,6 +99,7 @@ func (c *Context) refuseSecondOperation() tea.Cmd {
 // finishOperation shows a result. The status line suffices unless the user must read or do more.
 func (c *Context) finishOperation(run *runningOperation, result operation.Result) tea.Cmd {
 	c.running = nil
+	c.Saved = cmp.Or(result.Saved, c.Saved)
 	c.unsaved = c.unsaved.With(result.Unsaved)
 	if len(result.Left)+len(result.Notes) == 0 && c.CommandLine(result.Reverse) == "" {
 		return c.Status.Info(result.Summary)

@@ -22,8 +22,7 @@ import (
 // actions creates the bindings that change queues and their messages.
 type actions struct {
 	ctx    *page.Context
-	reload func() tea.Cmd      // reloads the visible list after a change
-	saved  operation.SavedFile // the last file that this screen has saved
+	reload func() tea.Cmd // reloads the visible list after a change
 }
 
 // queueList describes the actions on the list of queues.
@@ -158,10 +157,7 @@ func (p *actions) save(m operation.Messages, done page.Done) tea.Cmd {
 		}
 		return page.CreateFile(filepath.Join(dir, name), fmt.Sprintf("queue-%.200s", url.QueryEscape(queue)), operation.ExportExt, fill)
 	}
-	return p.ctx.Start(operation.Export(m, create), func(r operation.Result) tea.Cmd {
-		p.saved = cmp.Or(r.Saved, p.saved)
-		return done(r)
-	})
+	return p.ctx.Start(operation.Export(m, create), done)
 }
 
 // reloadAfter implements [page.Done].

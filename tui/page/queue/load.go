@@ -29,7 +29,7 @@ func (p *Page) loadBinding() keymap.Binding {
 // promptLoad asks for a file and a queue, and then for confirmation. It proposes the last saved file and its queue, until a
 // load has run.
 func (p *Page) promptLoad() tea.Cmd {
-	saved := p.saved
+	saved := p.ctx.Saved
 	shown := escape.ParseName(cmp.Or(p.name, p.list.Selected(p.ctx.Snap)))
 	if destination.QueueNamed(shown).IsSubscription() {
 		shown = ""
@@ -66,7 +66,7 @@ func (p *Page) promptLoadTarget(f operation.SavedFile) tea.Cmd {
 			}
 			return p.ctx.Ask("load messages", operation.Load(f, p.ctx.Queues), func(r operation.Result) tea.Cmd {
 				if r.Changed { // a second load of the file would store duplicates
-					p.saved = operation.SavedFile{}
+					p.ctx.Saved = operation.SavedFile{}
 				}
 				return p.reloadAfter(r)
 			})
