@@ -1,12 +1,15 @@
 package tui
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/dialog"
+	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/tuitest"
 )
@@ -26,6 +29,10 @@ func TestEveryNounOpensItsScreen(t *testing.T) {
 	for _, s := range screens {
 		for _, noun := range append([]string{s.Name}, s.Nouns...) {
 			plural := strings.TrimSuffix(noun, "s") + "s"
+			namesOther := func(other page.Screen) bool { return other.Name != s.Name && dialog.IsNoun(noun, other.Name) }
+			if slices.ContainsFunc(screens, namesOther) {
+				continue // the name of a screen has priority
+			}
 			for _, query := range []string{plural, strings.ToUpper(strings.ReplaceAll(noun, "-", " "))} {
 				m.ctx.Dialogs.Clear()
 				m.ctx.Show("lesson")
@@ -124,8 +131,11 @@ func TestReadOnlyConsoleOffersNoChanges(t *testing.T) {
 		for _, keys := range [][]string{nil, {"K"}, {"?"}, {"T"}, {":", "xa", "enter"}, {":", "un"}} {
 			m.ctx.Dialogs.Clear()
 			settle(t, m, keys...)
+			_, hasListMenu := m.router.localKeys().Find(page.MenuKey) // it has actions that change nothing
 			for _, hint := range hints {
-				require.NotContains(t, m.View(), hint, name)
+				if hint != "x actions" || !hasListMenu {
+					require.NotContains(t, m.View(), hint, name)
+				}
 			}
 		}
 	})

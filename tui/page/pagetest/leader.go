@@ -102,6 +102,8 @@ func (l leader) respond(r *http.Request, items []string, m adminapi.Move) (lines
 	case resource == "clients":
 		ms, _ := strconv.Atoi(query.Get("keep_out_ms"))
 		record("disconnect %s for %s", name, time.Duration(ms)*time.Millisecond)
+	case r.Method == http.MethodGet:
+		lines = []any{nil} // decodes as the zero value of any response
 	default:
 		record("delete %s", strings.TrimPrefix(r.URL.RequestURI(), "/v1/"))
 		lines = []any{adminapi.Deleted{Deleted: 1}}
