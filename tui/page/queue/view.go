@@ -189,6 +189,10 @@ func (v view) scheduledText(schedules adminapi.SchedulePage) string {
 // renderMessageList draws the pane with the current page of messages.
 func (v view) renderMessageList(w, h int) []string {
 	box := v.messages.Box(w)
+	const note, borderCells = "messages are not consumed; ", 12
+	if box.Right != "" && component.Width(box.Title+note+box.Right)+borderCells <= w {
+		box.Right = v.t.Paint(style.Dim, note) + box.Right
+	}
 	box.Footer = v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge"))
 	return v.messages.Render(box, w, h)
 }
