@@ -75,7 +75,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Topics":          func() error { return errorOf(c.Topics(ctx)) },
 		"Transactions":    func() error { return errorOf(c.Transactions(ctx)) },
 		"Transfer":        func() error { return errorOf(c.Transfer(ctx, "n2")) },
-		"Unsubscribe":     func() error { return c.Unsubscribe(ctx, q, q) },
+		"Unsubscribe":     func() error { return c.Unsubscribe(ctx, q, q, 0) },
 		"Backup": func() error {
 			r, _, err := c.Backup(ctx)
 			if err != nil {

@@ -45,7 +45,8 @@ type Operator interface {
 	// Unblock lifts a block, and returns it.
 	Unblock(id uint64) (adminapi.Block, error)
 	Subscriptions() ([]adminapi.Subscription, error)
-	Unsubscribe(ctx context.Context, clientID, name string) error
+	// Unsubscribe implements [adminapi.Client.Unsubscribe].
+	Unsubscribe(ctx context.Context, clientID, name string, generation uint64) error
 	// Skip makes all nodes ignore a batch. It returns after the leader has skipped the batch.
 	Skip(ctx context.Context, s adminapi.Skip) error
 	// Schedules returns one page of scheduled messages. The options are already validated and have
@@ -491,7 +492,12 @@ func (s *Server) handleUnblock(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) handleUnsubscribe(w http.ResponseWriter, r *http.Request) {
-	writeResult(w, struct{}{}, s.operatorFor(w, r).Unsubscribe(r.Context(), pathName(r, "client"), pathName(r, "name")))
+	generation, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("generation"), "0"), 10, 64)
+	if err != nil {
+		badRequest(w, "the parameter generation must be the number from the list of subscriptions")
+		return
+	}
+	writeResult(w, struct{}{}, s.operatorFor(w, r).Unsubscribe(r.Context(), pathName(r, "client"), pathName(r, "name"), generation))
 }
 
 func (s *Server) handleSkip(w http.ResponseWriter, r *http.Request) {

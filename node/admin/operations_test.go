@@ -131,7 +131,7 @@ func (f *fakeOperator) Skip(_ context.Context, s adminapi.Skip) error {
 	return f.err
 }
 
-func (f *fakeOperator) Unsubscribe(_ context.Context, client, name string) error {
+func (f *fakeOperator) Unsubscribe(_ context.Context, client, name string, _ uint64) error {
 	f.queue, f.name = client, name
 	return f.err
 }
@@ -290,7 +290,7 @@ func TestQueueNamesAreEscaped(t *testing.T) {
 		f.queue = ""
 		require.NoError(t, c.DeleteQueue(t.Context(), name), "%q", name)
 		require.Equal(t, name, f.queue)
-		require.NoError(t, c.Unsubscribe(t.Context(), name, name+"!"), "%q", name)
+		require.NoError(t, c.Unsubscribe(t.Context(), name, name+"!", 0), "%q", name)
 		require.Equal(t, []string{name, name + "!"}, []string{f.queue, f.name})
 	}
 }
@@ -323,7 +323,7 @@ func TestMessagesNeedTheToken(t *testing.T) {
 	_, publish := c.Publish(ctx, "q", adminapi.Publish{})
 	_, purge := c.Purge(ctx, "q", nil)
 	_, move := c.MoveMessages(ctx, "q", adminapi.Move{All: true}, nil)
-	for _, err := range []error{browse, publish, purge, move, c.DeleteQueue(ctx, "q"), c.Unsubscribe(ctx, "c", "n")} {
+	for _, err := range []error{browse, publish, purge, move, c.DeleteQueue(ctx, "q"), c.Unsubscribe(ctx, "c", "n", 0)} {
 		require.ErrorContains(t, err, "token")
 	}
 	require.Empty(t, f.queue)
@@ -376,7 +376,7 @@ func TestPreviewReachesNoOperation(t *testing.T) {
 	_, err = preview.RemoveSchedules(t.Context(), adminapi.ScheduleFilter{All: true})
 	require.NoError(t, err)
 	require.NoError(t, preview.DeleteQueue(t.Context(), "q"))
-	require.NoError(t, preview.Unsubscribe(t.Context(), "c", "s"))
+	require.NoError(t, preview.Unsubscribe(t.Context(), "c", "s", 0))
 	require.NoError(t, preview.ResolveTransaction(t.Context(), "1", true))
 	require.ErrorContains(t, preview.PauseQueue(t.Context(), "q", true), "dry_run")
 	require.Zero(t, *f)

@@ -39,7 +39,7 @@ var queryParameters = map[string][]string{
 	"DELETE /v1/queues/{queue}":                {"dry_run"},
 	"POST /v1/queue-sets/purge":                {"dry_run"},
 	"POST /v1/queue-sets/delete":               {"dry_run"},
-	"DELETE /v1/subscriptions/{client}/{name}": {"dry_run"},
+	"DELETE /v1/subscriptions/{client}/{name}": {"generation", "dry_run"},
 	"POST /v1/transactions/{id}/commit":        {"dry_run"},
 	"POST /v1/transactions/{id}/rollback":      {"dry_run"},
 }

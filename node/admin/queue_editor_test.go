@@ -95,7 +95,7 @@ func (o recordingOperator) RemoveSchedules(_ context.Context, f adminapi.Schedul
 	return o.scheduled, o.record("unschedule", f)
 }
 
-func (o recordingOperator) Unsubscribe(_ context.Context, client, name string) error {
+func (o recordingOperator) Unsubscribe(_ context.Context, client, name string, _ uint64) error {
 	return o.record("unsubscribe", client, name)
 }
 
@@ -197,7 +197,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 			return errorOf(c.MoveMessages(ctx, "q", adminapi.Move{To: "/queue/r", All: true, Before: []string{"4-1"}}, nil))
 		},
 		"delete q":        func(c *adminapi.Client) error { return c.DeleteQueue(ctx, "q") },
-		"unsubscribe c n": func(c *adminapi.Client) error { return c.Unsubscribe(ctx, "c", "n") },
+		"unsubscribe c n": func(c *adminapi.Client) error { return c.Unsubscribe(ctx, "c", "n", 0) },
 		"resolve x true":  func(c *adminapi.Client) error { return c.ResolveTransaction(ctx, "x", true) },
 		"resolve x false": func(c *adminapi.Client) error { return c.ResolveTransaction(ctx, "x", false) },
 		"unschedule {a q 1800000000000 1900000000000 false}": func(c *adminapi.Client) error {

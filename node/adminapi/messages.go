@@ -197,6 +197,8 @@ type Subscription struct {
 	Queue       string `json:"queue"` // name of the queue that stores the subscription's messages
 	Depth       uint64 `json:"depth"`
 	Consumers   int    `json:"consumers"`
+	// Generation changes if the subscription is deleted and created again.
+	Generation uint64 `json:"generation,omitempty"`
 }
 
 // queuePath returns the URL path for an operation on a queue. The name may contain any character.
@@ -314,9 +316,14 @@ func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	return s, err
 }
 
-// Unsubscribe deletes an inactive durable subscription and its messages.
-func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
-	return c.callJSON(ctx, http.MethodDelete, "/v1/subscriptions/"+escapeName(clientID)+"/"+escapeName(name), nil, nil)
+// Unsubscribe deletes an inactive durable subscription and its messages. Unless generation is 0, it fails with [CodeInUse] if
+// the subscription has another [Subscription.Generation].
+func (c *Client) Unsubscribe(ctx context.Context, clientID, name string, generation uint64) error {
+	query := url.Values{}
+	if generation != 0 {
+		query.Set("generation", strconv.FormatUint(generation, 10))
+	}
+	return c.callJSON(ctx, http.MethodDelete, "/v1/subscriptions/"+escapeName(clientID)+"/"+escapeName(name), query, nil)
 }
 
 // postWithProgress sends a POST request and reads the stream of progress reports to its end. It passes

@@ -94,7 +94,7 @@ func TestRequestOfARemovalHasItsWholeScope(t *testing.T) {
 	_, err = c.DeleteQueues(ctx, adminapi.QueueSet{Queues: []string{"q"}, Before: []adminapi.Bound{{End: []string{"4-1"}}}}, nil)
 	requireRequest(`/v1/queue-sets/delete {"queues":["q"],"before":[{"end":["4-1"]}]}`, err)
 	requireRequest("/v1/transactions/x/rollback ", c.ResolveTransaction(ctx, "x", false))
-	requireRequest("/v1/subscriptions/~../a%2Fb ", c.Unsubscribe(ctx, "..", "a/b"))
+	requireRequest("/v1/subscriptions/~../a%2Fb ", c.Unsubscribe(ctx, "..", "a/b", 0))
 }
 
 func TestUnfinishedRemovalIsNoSuccess(t *testing.T) {

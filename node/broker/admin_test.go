@@ -352,7 +352,7 @@ func TestRemoveDurable(t *testing.T) {
 		NoLocal:     true,
 		Queue:       name,
 	}, list[0])
-	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
+	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x", 0), broker.ErrNoSubscription)
 
 	batch = record.NewBatch(100)
 	for range 3 {
@@ -364,7 +364,7 @@ func TestRemoveDurable(t *testing.T) {
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	require.EqualValues(t, 3, b.Admin().DurableSubscriptions()[0].Depth)
 	require.Len(t, browse(t, b, name, 10), 3, "it can be browsed")
-	require.NoError(t, b.Admin().RemoveDurable(context.Background(), "c", "s"))
+	require.NoError(t, b.Admin().RemoveDurable(context.Background(), "c", "s", 0))
 	require.Len(t, b.Admin().DurableSubscriptions(), 1)
 	eventually(t, "its queue goes", func() bool {
 		_, ok := log.Queue(queue)
@@ -381,7 +381,7 @@ func TestRemoveDurable(t *testing.T) {
 	require.NoError(t, err)
 	c.sess.Start(sub)
 	require.Equal(t, 1, b.Admin().DurableSubscriptions()[0].Consumers, "its client is there, though nothing was ever published")
-	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "used"), broker.ErrInUse)
+	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "used", 0), broker.ErrInUse)
 }
 
 // Browse fills in the content-length header, whose value is not stored.
@@ -531,7 +531,7 @@ func TestDurableSubscriptionHasOneName(t *testing.T) {
 	_, err = a.Publish(t.Context(), first, record.Message{})
 	require.ErrorContains(t, err, "reserved for a durable subscription")
 
-	require.NoError(t, a.RemoveDurable(t.Context(), "a", "b:c"))
+	require.NoError(t, a.RemoveDurable(t.Context(), "a", "b:c", 0))
 	eventually(t, "the pause ends with the subscription", func() bool { return len(listed()) == 0 })
 	require.ErrorIs(t, a.PauseQueue(t.Context(), first, true), broker.ErrNoQueue)
 }

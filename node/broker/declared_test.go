@@ -50,7 +50,7 @@ func TestDeclaredQueueCollectsFromVirtualTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withDeclared(t, groupQueue))
 		b.SubscribeDeclared(t.Context())
-		require.ErrorIs(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue), broker.ErrInUse)
+		require.ErrorIs(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue, 0), broker.ErrInUse)
 		attach(t, b).post(t, "/topic/VirtualTopic.x", "first", "")
 		require.Equal(t, map[string]uint64{groupQueue: 1}, depths(b))
 	})

@@ -11,7 +11,7 @@ import (
 
 // removals lists the operations that end the subscription of an offlineTest.
 var removals = map[string]func(*offlineTest) error{
-	"operator": func(x *offlineTest) error { return x.b.Admin().RemoveDurable(x.Context(), "app", "s") },
+	"operator": func(x *offlineTest) error { return x.b.Admin().RemoveDurable(x.Context(), "app", "s", 0) },
 	"client": func(x *offlineTest) error {
 		c := attach(x, x.b)
 		c.sess.Identity.SetClientID("app")

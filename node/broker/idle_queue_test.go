@@ -189,7 +189,7 @@ func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, withRules(t, inactiveRule))
 		attach(t, b).useQueue(t, groupQueue)
-		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue))
+		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue, 0))
 		log.Hold()
 		joining := attach(t, b)
 		go joining.sess.Subscribe(broker.SubscribeOptions{From: queueNamed(groupQueue)})

@@ -64,7 +64,7 @@ func TestGroupWithConsumerCannotBeRemoved(t *testing.T) {
 	runGroupTest(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
 		c := attach(t, b)
 		c.subscribe(t, groupQueue, broker.Individual, 1)
-		require.ErrorContains(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue), "has an active consumer")
+		require.ErrorContains(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue, 0), "has an active consumer")
 		require.NoError(t, c.sess.Close(false))
 
 		log.FailProposals(broker.ErrBusy)
@@ -72,7 +72,7 @@ func TestGroupWithConsumerCannotBeRemoved(t *testing.T) {
 		_, err := attach(t, b).sess.Subscribe(broker.SubscribeOptions{From: from})
 		log.FailProposals(nil)
 		require.Error(t, err, "a failed subscription is not a consumer")
-		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue))
+		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue, 0))
 	})
 }
 

@@ -82,7 +82,7 @@ func TestDeadLetterReturnsOnlyToItsSubscription(t *testing.T) {
 
 func TestDeadLetterOfADeletedSubscriptionStays(t *testing.T) {
 	b := failInBilling(t)
-	require.NoError(t, b.Admin().RemoveDurable(t.Context(), "billing", "s"))
+	require.NoError(t, b.Admin().RemoveDurable(t.Context(), "billing", "s", 0))
 	require.Contains(t, moveLetter(t, b, ""), "was deleted; specify a target queue")
 	_, err := b.Admin().Move(t.Context(), "DLQ", billing, nil, nil)
 	require.ErrorIs(t, err, broker.ErrNoSubscription)

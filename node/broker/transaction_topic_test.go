@@ -251,7 +251,7 @@ func TestGroupThatIsRemovedDuringTheRoutingGetsNoPart(t *testing.T) {
 		join := func(b *broker.Broker) {
 			require.NoError(t, attach(t, b).sess.JMS.CreateDestination(slices.Concat(queueNamed(removed), queueNamed(kept))))
 		}
-		remove := func(b *broker.Broker) { require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", removed)) }
+		remove := func(b *broker.Broker) { require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", removed, 0)) }
 		commitInterrupted(t, log, join, remove)
 		require.Equal(t, []int{0, 4}, []int{log.Depth(removed), log.Depth(kept)})
 	})

@@ -100,7 +100,7 @@ func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
 			send(t, conn, "/topic/t", "x", fmt.Sprint("baton-dedup-id:", i))
 		}
 		for i := range 100 {
-			require.NoError(t, adminOf(c, leader).Unsubscribe(t.Context(), "app", fmt.Sprint(i)))
+			require.NoError(t, adminOf(c, leader).Unsubscribe(t.Context(), "app", fmt.Sprint(i), 0))
 		}
 		c.Until("the first send is trimmed", func() string {
 			if start := c.Status(leader).Positions.Start; start < first {

@@ -85,7 +85,12 @@ func (l *testLeader) deadLetter(queue, body string) {
 // subscribeDurably starts the consumer of a new durable subscription to /topic/news.
 func (l *testLeader) subscribeDurably(clientID, name string) (leave func()) {
 	option := client.WithHeader("activemq.subscriptionName", name)
-	return l.subscribe(l.connect(clientID), "/topic/news", func(*client.Message) {}, option)
+	c := l.connect(clientID)
+	unsubscribe := l.subscribe(c, "/topic/news", func(*client.Message) {}, option)
+	return func() {
+		unsubscribe()
+		c.Close() // releases the client ID
+	}
 }
 
 func (l *testLeader) messages(queue string) []adminapi.Message {

@@ -67,10 +67,10 @@ func DeleteSchedules(find func(context.Context, Report) ([]adminapi.Schedule, er
 // Unsubscribe returns the preview of the deletion of durable subscriptions.
 func Unsubscribe(subscriptions []sets.SubscriptionName) Preview {
 	const noun = "subscription"
-	name := func(s sets.SubscriptionName) string { return escape.Name(s.ClientID) + ":" + escape.Name(s.Name) }
+	name := func(s sets.Subscription) string { return escape.Name(s.ClientID) + ":" + escape.Name(s.Name) }
 	argument := func(text string) string { return escape.ShellQuote(escape.Argument(text)) }
 	return func(ctx context.Context, admin *adminapi.Client, report Report) (*Plan, error) {
-		preview, depths, err := sets.PreviewUnsubscribe(ctx, admin, subscriptions, report.countItems(len(subscriptions), noun))
+		preview, err := sets.PreviewUnsubscribe(ctx, admin, subscriptions, report.countItems(len(subscriptions), noun))
 		if err != nil {
 			return nil, err
 		}
@@ -79,12 +79,16 @@ func Unsubscribe(subscriptions []sets.SubscriptionName) Preview {
 			return nil, fmt.Errorf("%s: %w", name(preview[0].Item), preview[0].Err)
 		}
 		var messages uint64
-		for _, depth := range depths {
-			messages += depth
+		var deletes Messages
+		for _, s := range targets {
+			if s.Listed != nil {
+				messages += s.Listed.Depth
+				deletes.Queues = append(deletes.Queues, s.Listed.Queue)
+			}
 		}
-		text := examples(targets, func(s sets.SubscriptionName) string {
-			if depth, ok := depths[s]; ok {
-				return name(s) + ": " + textfmt.Count(depth, "message")
+		text := examples(targets, func(s sets.Subscription) string {
+			if s.Listed != nil {
+				return name(s) + ": " + textfmt.Count(s.Listed.Depth, "message")
 			}
 			return escape.Name(s.Name) + ": these consumer queues keep their messages"
 		})
@@ -99,9 +103,7 @@ func Unsubscribe(subscriptions []sets.SubscriptionName) Preview {
 				more:     len(targets) - 1,
 			},
 			Subject: subjectOf(names),
-			deletes: Messages{Queues: mapped(targets, func(s sets.SubscriptionName) string {
-				return destination.Label(destination.Durable(s.ClientID, s.Name, 0))
-			})},
+			deletes: deletes,
 			Run: func(ctx context.Context, admin *adminapi.Client, report Report) Result {
 				list, err := sets.Unsubscribe(ctx, admin, targets, report.countItems(len(targets), noun))
 				return tallyOf(list, noun, name).result(ctx, "deleted", err)

@@ -57,3 +57,16 @@ func TestUnsubscribeLeavesWhatTheQuestionSkips(t *testing.T) {
 	require.Equal(t, "deleted subscription idle:s", l.run(plan).String())
 	require.Equal(t, contents{"durable:busy:s": "x", "durable:other:s": "x"}, l.queues())
 }
+
+func TestSubscriptionThatWasCreatedAgainIsKept(t *testing.T) {
+	l := startLeader(t)
+	l.subscribeDurably("again", "s")()
+	l.subscribeDurably("same", "s")()
+	plan := l.ask(Unsubscribe([]sets.SubscriptionName{{ClientID: "again", Name: "s"}, {ClientID: "same", Name: "s"}}))
+
+	require.NoError(t, l.admin.Unsubscribe(t.Context(), "again", "s", 0))
+	l.subscribeDurably("again", "s")()
+	l.send("/topic/news", "new")
+	require.Regexp(t, `^incomplete: deleted 1 of 2 subscriptions \(same:s\). Failed: .*created again`, l.run(plan).String())
+	require.Equal(t, contents{"durable:again:s": "new"}, l.queues())
+}

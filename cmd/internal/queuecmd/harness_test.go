@@ -45,7 +45,12 @@ type testNode struct {
 }
 
 func startNode(t *testing.T) *testNode {
-	running := singlenode.Start(t, node.Config{Sync: "quorum_mem", Like: "activemq"}) // a NACK dead-letters the message
+	return startNodeWith(t, node.Config{Like: "activemq"}) // a NACK dead-letters the message
+}
+
+func startNodeWith(t *testing.T, cfg node.Config) *testNode {
+	cfg.Sync = "quorum_mem"
+	running := singlenode.Start(t, cfg)
 	n := &testNode{t: t, admin: running.Admin, stomp: running.STOMP, openWire: running.OpenWire}
 	n.overrides.Store(http.NewServeMux())
 	n.leader = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.admin.Address})
@@ -146,7 +151,9 @@ func (n *testNode) deadLetter(queue, body string) {
 // subscribeDurably creates a durable subscription to /topic/news that has no consumer.
 func (n *testNode) subscribeDurably(clientID, name string) {
 	option := client.WithHeader("activemq.subscriptionName", name)
-	leave := n.subscribe(n.connect(client.Config{ClientID: clientID}), "/topic/news", func(*client.Message) {}, option)
+	c := n.connect(client.Config{ClientID: clientID})
+	defer c.Close() // releases the client ID
+	leave := n.subscribe(c, "/topic/news", func(*client.Message) {}, option)
 	leave()
 }
 

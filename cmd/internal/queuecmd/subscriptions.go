@@ -2,7 +2,6 @@ package queuecmd
 
 import (
 	"cmp"
-	"context"
 
 	"github.com/spf13/cobra"
 
@@ -81,19 +80,26 @@ func subscriptionDeleteCommand() *cobra.Command {
 		Use:   "delete CLIENT NAME",
 		Short: "Delete a durable subscription and its messages",
 		Long: `Permanently delete a durable subscription and its messages. CLIENT is the client
-ID. A subscription cannot be deleted while it has a consumer.
+ID. A subscription cannot be deleted while it has a consumer. One that is created
+again after the confirmation prompt has appeared is kept.
 
 To unsubscribe consumer queues from a virtual topic, pass "-" as CLIENT and the
 name of the queues as NAME. These queues keep their messages.`,
 		Example: "  baton subscription delete billing invoices",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			name := sets.SubscriptionName{ClientID: escape.ParseName(args[0]), Name: escape.ParseName(args[1])}
-			describe := func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, name) }
-			proceed, err := cli.Confirm(cmd, describe)
+			target := sets.Subscription{ClientID: escape.ParseName(args[0]), Name: escape.ParseName(args[1])}
+			proceed, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				preview, err := sets.PreviewUnsubscribe(cmd.Context(), admin, []sets.SubscriptionName{target.SubscriptionName}, nil)
+				if err := onlyError(preview, err); err != nil {
+					return cli.Effect{}, err
+				}
+				target = preview[0].Item
+				return describeUnsubscribe(target), nil
+			})
 			if !proceed {
 				return err
 			}
-			if err := onlyError(sets.Unsubscribe(cmd.Context(), admin, []sets.SubscriptionName{name}, nil)); err != nil {
+			if err := onlyError(sets.Unsubscribe(cmd.Context(), admin, []sets.Subscription{target}, nil)); err != nil {
 				return err
 			}
 			result := map[string]any{
@@ -109,17 +115,12 @@ name of the queues as NAME. These queues keep their messages.`,
 	return c
 }
 
-// describeUnsubscribe returns the effect of deleting a subscription, or the leader's refusal.
-func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, s sets.SubscriptionName) (cli.Effect, error) {
-	outcomes, depths, err := sets.PreviewUnsubscribe(ctx, admin, []sets.SubscriptionName{s}, nil)
-	if err := onlyError(outcomes, err); err != nil {
-		return cli.Effect{}, err
-	}
-	depth, deletesMessages := depths[s]
-	if !deletesMessages {
-		return cli.Effectf("This stops virtual topics from copying messages to the queues %s.", cli.Quote(s.Name)), nil
+// describeUnsubscribe returns the effect of deleting a subscription that a preview has returned.
+func describeUnsubscribe(s sets.Subscription) cli.Effect {
+	if s.Listed == nil {
+		return cli.Effectf("This stops virtual topics from copying messages to the queues %s.", cli.Quote(s.Name))
 	}
 	effect := cli.Effectf("This permanently deletes the subscription %s of client %s with %s.",
-		cli.Quote(s.Name), cli.Quote(s.ClientID), textfmt.Count(depth, "message"))
-	return effect.WithMessageCount(depth), nil
+		cli.Quote(s.Name), cli.Quote(s.ClientID), textfmt.Count(s.Listed.Depth, "message"))
+	return effect.WithMessageCount(s.Listed.Depth)
 }

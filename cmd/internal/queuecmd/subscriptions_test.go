@@ -29,3 +29,15 @@ func TestConsumerQueueKeepsItsMessagesAfterItsSubscriptionEnds(t *testing.T) {
 	n.answer("y", nil, "subscription delete - "+queue, cli.ExitOK, "This stops virtual topics from copying messages")
 	require.Equal(t, contents{queue: "x"}, n.queues())
 }
+
+func TestSubscriptionThatIsCreatedDuringThePromptIsKept(t *testing.T) {
+	n := startNode(t)
+	n.subscribeDurably("shop", "all")
+	createAgain := func() {
+		require.NoError(t, n.admin.Unsubscribe(t.Context(), "shop", "all", 0))
+		n.subscribeDurably("shop", "all")
+		n.send("/topic/news", "new")
+	}
+	n.answer("y", createAgain, "subscription delete shop all", cli.ExitFailure, "created again")
+	require.Equal(t, contents{"durable:shop:all": "new"}, n.queues())
+}

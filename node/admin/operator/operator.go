@@ -281,8 +281,8 @@ func (o Operator) Subscriptions() ([]adminapi.Subscription, error) {
 	})
 }
 
-func (o Operator) Unsubscribe(ctx context.Context, clientID, name string) error {
-	return o.changeBroker(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name) })
+func (o Operator) Unsubscribe(ctx context.Context, clientID, name string, generation uint64) error {
+	return o.changeBroker(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name, generation) })
 }
 
 func (o Operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {

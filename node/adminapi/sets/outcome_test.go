@@ -27,9 +27,9 @@ func TestOutcomes(t *testing.T) {
 		}
 	})
 	states := func(ctx context.Context, report func(adminapi.SetProgress), names ...string) (states []sets.State) {
-		var items []sets.SubscriptionName
+		var items []sets.Subscription
 		for _, name := range names {
-			items = append(items, sets.SubscriptionName{ClientID: "c", Name: name})
+			items = append(items, sets.Subscription{ClientID: "c", Name: name})
 		}
 		list, err := sets.Unsubscribe(ctx, admin, items, report)
 		require.Error(t, err)

@@ -227,19 +227,24 @@ func TestDeleteSchedulesSendsEachFilter(t *testing.T) {
 }
 
 func TestPreviewUnsubscribeCountsOnlyWhatItWouldDelete(t *testing.T) {
-	const all = `[{"client_id":"c","name":"idle","depth":1},{"client_id":"c","name":"busy","depth":2},
+	const all = `[{"client_id":"c","name":"idle","depth":1,"generation":7},{"client_id":"c","name":"busy","depth":2},
 		{"client_id":"d","name":"idle","depth":3}]`
-	names := []sets.SubscriptionName{{ClientID: "c", Name: "idle"}, {ClientID: "c", Name: "busy"}}
-	leader := script(t, "{}", adminapi.CodeInUse, all)
-	_, depths, err := sets.PreviewUnsubscribe(t.Context(), leader.Client, names, nil)
+	names := []sets.SubscriptionName{{ClientID: "c", Name: "idle"}, {ClientID: "c", Name: "busy"}, {ClientID: "c", Name: "new"}}
+	leader := script(t, all, "{}", adminapi.CodeInUse, "{}", "{}")
+	preview, err := sets.PreviewUnsubscribe(t.Context(), leader.Client, names, nil)
 	require.NoError(t, err)
-	require.Equal(t, map[sets.SubscriptionName]uint64{names[0]: 1}, depths)
+	require.Equal(t, []sets.State{sets.Done, sets.Failed, sets.Failed}, states(preview))
+	require.Equal(t, uint64(1), preview[0].Item.Listed.Depth)
+	_, err = sets.Unsubscribe(t.Context(), leader.Client, preview.Items(sets.Done), nil)
+	require.NoError(t, err)
+	const remove = "DELETE /v1/subscriptions/c/"
 	require.Equal(t, []string{
-		"DELETE /v1/subscriptions/c/idle?dry_run=true", "DELETE /v1/subscriptions/c/busy?dry_run=true", "GET /v1/subscriptions",
+		"GET /v1/subscriptions", remove + "idle?dry_run=true", remove + "busy?dry_run=true", remove + "new?dry_run=true",
+		remove + "idle?generation=7",
 	}, leader.received())
 
-	for _, responses := range [][]string{{adminapi.CodeNotLeader}, {"{}", "{}", adminapi.CodeNotLeader}} {
-		_, _, err = sets.PreviewUnsubscribe(t.Context(), script(t, responses...).Client, names, nil)
+	for _, responses := range [][]string{{adminapi.CodeNotLeader}, {all, "{}", adminapi.CodeNotLeader}} {
+		_, err = sets.PreviewUnsubscribe(t.Context(), script(t, responses...).Client, names, nil)
 		require.Equal(t, adminapi.CodeNotLeader, adminapi.CodeOf(err))
 	}
 }

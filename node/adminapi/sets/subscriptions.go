@@ -2,6 +2,7 @@ package sets
 
 import (
 	"context"
+	"errors"
 
 	"baton/node/adminapi"
 )
@@ -9,35 +10,50 @@ import (
 // A SubscriptionName identifies a durable subscription. The client ID "-" selects the consumer queues of a virtual topic.
 type SubscriptionName struct{ ClientID, Name string }
 
-// Unsubscribe deletes durable subscriptions with all their messages. A subscription that has a consumer is [Failed]. The
-// error is the one that has ended the action early.
-func Unsubscribe(ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report Report) (Outcomes[SubscriptionName], error) {
-	unsubscribe := func(s SubscriptionName) error { return admin.Unsubscribe(ctx, s.ClientID, s.Name) }
-	return each(ctx, names, adminapi.ParallelRequests, report, unsubscribe)
+// A Subscription is the target of a deletion.
+type Subscription struct {
+	SubscriptionName
+	// Listed is the subscription that a preview has seen. It is nil without a preview, and for consumer queues, which keep
+	// their messages.
+	Listed *adminapi.Subscription
 }
 
-// PreviewUnsubscribe returns the outcomes that [Unsubscribe] would have, and the number of messages in each subscription that
-// it would delete. Consumer queues have no such number, because they keep their messages.
+// Unsubscribe deletes durable subscriptions with all their messages. A subscription is [Failed] if it has a consumer, or
+// if it was created again since its preview. The error is the one that has ended the action early.
+func Unsubscribe(ctx context.Context, admin *adminapi.Client, list []Subscription, report Report) (Outcomes[Subscription], error) {
+	return each(ctx, list, adminapi.ParallelRequests, report, func(s Subscription) error {
+		var generation uint64
+		if s.Listed != nil {
+			generation = s.Listed.Generation
+		}
+		return admin.Unsubscribe(ctx, s.ClientID, s.Name, generation)
+	})
+}
+
+// PreviewUnsubscribe returns the outcomes that [Unsubscribe] would have. Pass the items that are [Done] to that function.
 func PreviewUnsubscribe(
 	ctx context.Context, admin *adminapi.Client, names []SubscriptionName, report Report,
-) (list Outcomes[SubscriptionName], depths map[SubscriptionName]uint64, err error) {
-	list, err = Unsubscribe(ctx, admin.Preview(), names, report)
-	if err != nil {
-		return nil, nil, err
-	}
+) (Outcomes[Subscription], error) {
 	all, err := admin.Subscriptions(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	deletes := map[SubscriptionName]bool{}
-	for _, name := range list.Items(Done) {
-		deletes[name] = true
+	listed := make(map[SubscriptionName]*adminapi.Subscription, len(all))
+	for i, s := range all {
+		listed[SubscriptionName{s.ClientID, s.Name}] = &all[i]
 	}
-	depths = map[SubscriptionName]uint64{}
-	for _, s := range all {
-		if name := (SubscriptionName{s.ClientID, s.Name}); deletes[name] {
-			depths[name] = s.Depth
+	targets := make([]Subscription, len(names))
+	for i, name := range names {
+		targets[i] = Subscription{name, listed[name]}
+	}
+	preview := admin.Preview()
+	return each(ctx, targets, adminapi.ParallelRequests, report, func(s Subscription) error {
+		err := preview.Unsubscribe(ctx, s.ClientID, s.Name, 0)
+		if err == nil && s.Listed == nil && s.ClientID != "-" {
+			return errNewSubscription
 		}
-	}
-	return list, depths, nil
+		return err
+	})
 }
+
+var errNewSubscription = adminapi.WithCode(adminapi.CodeInUse, errors.New("the subscription has just been created"))

@@ -225,7 +225,7 @@ func (x *randomRun) operate(b *broker.Broker) {
 	case 3:
 		b.Admin().DeleteQueue(ctx, queue)
 	case 4:
-		b.Admin().RemoveDurable(ctx, "c", x.text(destination.IdentityMax))
+		b.Admin().RemoveDurable(ctx, "c", x.text(destination.IdentityMax), 0)
 	}
 }
 

@@ -58,11 +58,14 @@ func (ds *Table) beginChange(p *proposal.Proposal, id key, s compiledSelector) <
 
 // beginRemoval returns the proposal that deletes a subscription on request. The caller
 // must propose it. Errors: ErrNoSubscription and ErrInUse.
-func (ds *Table) beginRemoval(id key) (*proposal.Proposal, error) {
+func (ds *Table) beginRemoval(id key, generation record.Position) (*proposal.Proposal, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if err := ds.checkRemovalLocked(id); err != nil {
 		return nil, err
+	}
+	if generation != 0 && generation != ds.byID[id].created {
+		return nil, fmt.Errorf("%w: the subscription was deleted and created again in the meantime, so it was kept", brokererr.ErrInUse)
 	}
 	p := &proposal.Proposal{}
 	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
@@ -115,10 +118,10 @@ func (ds *Table) beginChangeLocked(p *proposal.Proposal, id key, cause changeCau
 	}))
 }
 
-// Remove deletes a subscription or a consumer group that has no consumer, and waits for the commit.
-// Errors: ErrNoSubscription, ErrInUse, and errors from the Proposer and ctx.
-func (ds *Table) Remove(ctx context.Context, client, name string) error {
-	p, err := ds.beginRemoval(key{client, name})
+// Remove deletes a subscription or a consumer group that has no consumer, and waits for the commit. A generation other
+// than 0 must be the position at which it was created. Errors: ErrNoSubscription, ErrInUse, and errors from the Proposer and ctx.
+func (ds *Table) Remove(ctx context.Context, client, name string, generation record.Position) error {
+	p, err := ds.beginRemoval(key{client, name}, generation)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func TestSubscriptionLifecycle(t *testing.T) {
 		queues = append(queues, queue)
 	})
 	require.Equal(t, []string{first.Queue}, queues)
-	require.ErrorIs(t, c.table.Remove(t.Context(), "client", "name"), brokererr.ErrInUse)
+	require.ErrorIs(t, c.table.Remove(t.Context(), "client", "name", 0), brokererr.ErrInUse)
 	first.Release()
 
 	o.NoLocal = true

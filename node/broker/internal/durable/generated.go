@@ -49,7 +49,7 @@ func (ds *Table) runOrphanRemovals() {
 // removeAll deletes subscriptions, and returns those that still exist.
 func (ds *Table) removeAll(ctx context.Context, list []key) (failed []key) {
 	for _, id := range list {
-		err := ds.Remove(ctx, id.client, id.name)
+		err := ds.Remove(ctx, id.client, id.name, 0)
 		wasGone := errors.Is(err, brokererr.ErrNoSubscription) && !ds.existsOrChanges(id)
 		if err != nil && !wasGone {
 			failed = append(failed, id)

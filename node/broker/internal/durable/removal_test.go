@@ -158,7 +158,7 @@ func TestClientDeletesOnlyAnExistingUnusedSubscription(t *testing.T) {
 		require.ErrorContains(t, client.Delete("name"), "is in use")
 		require.ErrorContains(t, client.Delete("other"), "has no durable subscription")
 		require.ErrorContains(t, s.table.NewClient(t.Context(), &access.Identity{}, s).Delete(groupQueue), "requires a client ID")
-		require.ErrorIs(t, s.table.Remove(t.Context(), "client", "other"), brokererr.ErrNoSubscription)
+		require.ErrorIs(t, s.table.Remove(t.Context(), "client", "other", 0), brokererr.ErrNoSubscription)
 		require.Len(t, s.log.UnsortedSubscriptions(), 1)
 	})
 }

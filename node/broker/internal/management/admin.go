@@ -126,6 +126,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 			Owner:       sub.Owner,
 			Selector:    selector.Condition(sub.Selector),
 			NoLocal:     sub.NoLocal,
+			Generation:  uint64(cmp.Or(sub.Created, sub.Position)),
 			Queue:       destination.Label(queue),
 			Destination: destination.Join(topics),
 		}
@@ -192,7 +193,8 @@ func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
 // messages are purged in the background. The client "-" selects a virtual topic subscription, whose
 // queue is kept. Errors: ErrNoSubscription, ErrInUse, ErrClosed, and errors from the Proposer and
 // ctx.
-func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
+// A generation other than 0 must equal adminapi.Subscription.Generation, unless the call is a preview.
+func (a *Admin) RemoveDurable(ctx context.Context, client, name string, generation uint64) error {
 	exists := func(clientID string) bool { return a.features.Durables.QueueOf(clientID, name) != "" }
 	clientID := client
 	isGroup := client == "-" && !exists(client) // a real client ID "-" takes precedence
@@ -214,7 +216,7 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	if a.dryRun {
 		return a.features.Durables.CheckRemoval(clientID, name)
 	}
-	return a.features.Durables.Remove(ctx, clientID, name)
+	return a.features.Durables.Remove(ctx, clientID, name, record.Position(generation))
 }
 
 // DecidePrepared commits or rolls back any prepared transaction, for use when its coordinator is

@@ -129,7 +129,7 @@ func TestMoveKeepsMessagesOnceItsTargetSubscriptionIsDeleted(t *testing.T) {
 		require.NoError(t, s.Close(false))
 		synctest.Wait()
 		p, err := f.Move(t.Context(), "DLQ", f.DurableSubscriptions()[0].Queue, nil, func(adminapi.Progress) {
-			_ = f.RemoveDurable(t.Context(), "c", "s") // only the first call finds it
+			_ = f.RemoveDurable(t.Context(), "c", "s", 0) // only the first call finds it
 		})
 		require.NoError(t, err)
 		require.Contains(t, p.Reason, "deleted during the move")

@@ -170,7 +170,7 @@ func (a *Admin) hasGroup(name string) bool {
 // removeGroup ends the subscription of a queue to a virtual topic, if it has one, and waits for the
 // commit. Errors: ErrInUse, and errors from the Proposer and ctx.
 func (a *Admin) removeGroup(ctx context.Context, name string) error {
-	err := a.features.Durables.Remove(ctx, groupClientID, name)
+	err := a.features.Durables.Remove(ctx, groupClientID, name, 0)
 	if errors.Is(err, brokererr.ErrNoSubscription) {
 		return nil
 	}

@@ -162,8 +162,8 @@ func TestDeclaredQueueAndItsGroupAreKept(t *testing.T) {
 		f.requireNoProposal(func() {
 			for _, a := range []*broker.Admin{f.Preview(), f.Admin} {
 				require.ErrorContains(t, a.DeleteQueue(t.Context(), queue), "is declared")
-				require.ErrorContains(t, a.RemoveDurable(t.Context(), "-", queue), "is declared")
-				require.ErrorIs(t, a.RemoveDurable(t.Context(), "", queue), broker.ErrNoSubscription)
+				require.ErrorContains(t, a.RemoveDurable(t.Context(), "-", queue, 0), "is declared")
+				require.ErrorIs(t, a.RemoveDurable(t.Context(), "", queue, 0), broker.ErrNoSubscription)
 			}
 		})
 	}, declare(queue))
@@ -175,18 +175,18 @@ func TestOnlyARealUnsubscriptionDeletesASubscription(t *testing.T) {
 			s := f.consume("/topic/t", client)
 			f.consume("/topic/t", "other").Close(false)
 			f.requireNoProposal(func() {
-				require.ErrorIs(t, f.Preview().RemoveDurable(t.Context(), client, "s"), broker.ErrInUse)
-				require.ErrorIs(t, f.RemoveDurable(t.Context(), client, "s"), broker.ErrInUse)
+				require.ErrorIs(t, f.Preview().RemoveDurable(t.Context(), client, "s", 0), broker.ErrInUse)
+				require.ErrorIs(t, f.RemoveDurable(t.Context(), client, "s", 0), broker.ErrInUse)
 			})
 			s.Close(false)
 			f.send("/topic/t", 4, "x")
 			label := f.DurableSubscriptions()[0].Queue
 			f.requireNoProposal(func() {
-				require.NoError(t, f.Preview().RemoveDurable(t.Context(), client, "s"))
+				require.NoError(t, f.Preview().RemoveDurable(t.Context(), client, "s", 0))
 				require.ErrorContains(t, f.Preview().DeleteQueue(t.Context(), label), "is a durable subscription")
 				require.ErrorContains(t, f.DeleteQueue(t.Context(), label), "is a durable subscription")
 			})
-			require.NoError(t, f.RemoveDurable(t.Context(), client, "s"))
+			require.NoError(t, f.RemoveDurable(t.Context(), client, "s", 0))
 			left := f.DurableSubscriptions()
 			require.Len(t, left, 1)
 			require.Equal(t, "x", f.bodies(left[0].Queue))
