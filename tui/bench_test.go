@@ -96,7 +96,8 @@ func BenchmarkKeyDuringAction(b *testing.B) {
 		{link: page.Link{Screen: "audit"}},
 	} {
 		b.Run(r.String(), func(b *testing.B) {
-			m := startModel(Config{Launched: true, Queues: cluster, Theme: style.New(style.Colour, false, false)}, cluster.nextSnapshot(), 140, 40)
+			cfg := Config{Launched: true, Queues: cluster, Theme: style.New(style.Colour, false, false)}
+			m := startModel(cfg, cluster.nextSnapshot(), 140, 40)
 			m.ctx.Start(&operation.Plan{Title: "delete 10000 queues"}, nil) // the action does not end, because its command never runs
 			request := m.ctx.Open(r.link)
 			var slowest time.Duration

@@ -133,8 +133,11 @@ func (l *List[T]) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // KeyMap implements [Page].
 func (l *List[T]) KeyMap() keymap.Map {
 	actions := RowActions{Cursor: &l.Cursor, Noun: l.Noun, Refusal: l.unusable, Paged: l.Paged || l.result.Next != "", NoMarks: l.NoMarks}
-	if l.Actions != nil && l.refusal() == "" {
+	if l.Actions != nil {
 		actions.Actions = l.Actions()
+	}
+	for i, b := range actions.Actions {
+		actions.Actions[i].Disabled = cmp.Or(l.refusal(), b.Disabled)
 	}
 	if l.Others != nil {
 		actions.Others = l.Others()

@@ -75,7 +75,8 @@ func (m *model) confirm(verb, done, effect string, commit bool) tea.Cmd {
 	resolve := func(ctx context.Context, q page.Queues) (string, error) {
 		return "transaction " + done, q.ResolveTransaction(ctx, tx.ID, commit)
 	}
-	return m.ctx.Confirm(verb+" transaction "+tx.ID, text, tx.ID, func() tea.Cmd { return m.ctx.Change(data.ListTimeout, resolve, m.Reload) })
+	accept := func() tea.Cmd { return m.ctx.Change(data.ListTimeout, resolve, m.Reload) }
+	return m.ctx.Confirm(verb+" transaction "+tx.ID, text, tx.ID, accept)
 }
 
 func (m *model) table(list []adminapi.Transaction, _ int) component.Table {
