@@ -492,8 +492,9 @@ func (s *Server) handleUnblock(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) handleUnsubscribe(w http.ResponseWriter, r *http.Request) {
-	generation, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("generation"), "0"), 10, 64)
-	if err != nil {
+	text := r.URL.Query().Get("generation")
+	generation, err := strconv.ParseUint(text, 10, 64)
+	if text != "" && (err != nil || generation == 0) {
 		badRequest(w, "the parameter generation must be the number from the list of subscriptions")
 		return
 	}
