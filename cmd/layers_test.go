@@ -102,7 +102,7 @@ var layers = []layer{
 	},
 	{
 		dir: "tui/local",
-		may: []string{"tui", "demo", "node/adminapi"},
+		may: []string{"tui", "demo", "node/adminapi", "node/client"},
 	},
 	{
 		dir: "tui",

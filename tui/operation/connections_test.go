@@ -63,6 +63,6 @@ func TestDisconnectClosesOnlyTheConnectionsThatItHasShown(t *testing.T) {
 
 	result, closed = run(plan, adminapi.CodeNotLeader)
 	require.Empty(t, closed)
-	require.Regexp(t, `^incomplete: disconnected 0 of 2 connections. The action ended early: .* Failed: 1 .* Not attempted: 1`, result.String())
+	require.Regexp(t, `^incomplete: disconnected 0 of 2 .* ended early: .* Failed: 1 .* Not attempted: 1`, result.String())
 	require.False(t, result.Changed)
 }

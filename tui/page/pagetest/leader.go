@@ -2,6 +2,7 @@ package pagetest
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -44,12 +45,22 @@ func (l leader) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = json.NewDecoder(r.Body).Decode(&body) // an empty body selects all messages
 	}
 	w := httptest.NewRecorder()
+	if id, ok := strings.CutPrefix(r.URL.Path, "/v1/clients/"); ok && !l.hasClient(r.Context(), id) {
+		w.WriteHeader(http.StatusNotFound)
+		err := json.NewEncoder(w).Encode(adminapi.Error{Code: adminapi.CodeNotFound, Message: "no such client"})
+		return w.Result(), err
+	}
 	for _, line := range l.respond(r, append(body.Queues, body.IDs...), body.Move) {
 		if err := json.NewEncoder(w).Encode(line); err != nil {
 			return nil, err
 		}
 	}
 	return w.Result(), nil
+}
+
+func (l leader) hasClient(ctx context.Context, id string) bool {
+	list, _ := cmp.Or[page.Queues](l.Lists, l.Queues).Connections(ctx, "")
+	return slices.ContainsFunc(list, func(c adminapi.Connection) bool { return fmt.Sprint(c.ID) == id })
 }
 
 // respond returns the lines of the response to a request. items holds the queues or the IDs of a set.
@@ -96,9 +107,6 @@ func (l leader) respond(r *http.Request, items []string, m adminapi.Move) (lines
 		lines = []any{progress}
 	case resource == "subscriptions" && name == "":
 		lines = []any{l.Subscriptions}
-	case resource == "clients" && name == "":
-		list, _ := lists.Connections(r.Context(), "")
-		lines = []any{list}
 	case resource == "clients":
 		ms, _ := strconv.Atoi(query.Get("keep_out_ms"))
 		record("disconnect %s for %s", name, time.Duration(ms)*time.Millisecond)
