@@ -23,7 +23,7 @@ func (d *Denial) Error() string {
 	text := fmt.Sprintf("permission denied: user %s may not %s %s", d.User, d.Verb, d.Destination)
 	if d.Verb == verbBypass {
 		text += `; log in as a user that has the permission "bypass" for this destination in the users file, ` +
-			`or use baton queue forward, which bypasses nothing`
+			`or send ordinary messages, as baton queue forward does`
 	}
 	return text
 }
