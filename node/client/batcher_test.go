@@ -232,6 +232,22 @@ func TestBatcherNamesTheMessagesInDoubt(t *testing.T) {
 	})
 }
 
+// After a failover, the leader can be one that would ignore the header.
+func TestBatcherSendsNoRestoreThatTheBrokerWouldRoute(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		broker := &batchBroker{features: []string{stomp.HeaderBatch, stomp.HeaderShovel}}
+		b := &client.Batcher{Client: broker.start(t, nil), OrdinaryMax: 3}
+		messages := []client.Outgoing{{Body: []byte("1")}, {Headers: map[string]string{stomp.HeaderRestore: "c"}}, {Body: []byte("3")}}
+		var err error
+		for err == nil && b.Sent() < len(messages) {
+			_, err = b.Send(t.Context(), messages[b.Sent():])
+		}
+		require.ErrorIs(t, err, client.ErrNoRestore)
+		stored, _ := broker.results()
+		require.Equal(t, []string{"1"}, stored)
+	})
+}
+
 func TestBatcherLimitsTheBytesOfABatch(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		broker := &batchBroker{features: []string{stomp.HeaderBatch}}

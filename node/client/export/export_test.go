@@ -13,7 +13,7 @@ func TestParseOmitsHeadersThatCouldSuppressTheMessage(t *testing.T) {
 		"AMQ_SCHEDULED_DELAY":"60000","AMQ_SCHEDULED_REPEAT":"3","scheduledJobId":"j","color":"red"},
 		"property_types":{"AMQ_SCHEDULED_REPEAT":"int"}}`))
 	require.NoError(t, err)
-	require.Equal(t, Message{Headers: map[string]string{"color": "red"}, Body: []byte("x")}, m)
+	require.Equal(t, Message{Headers: map[string]string{"color": "red"}, Body: []byte("x"), Destination: "/queue/a"}, m)
 }
 
 func TestParseRejectsInvalidLines(t *testing.T) {

@@ -28,6 +28,7 @@
 //   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
 //   - Over OpenWire, a send bypasses routes and expiry policies. If the queue has either, the user
 //     needs the permission bypass for it, and the broker audits the connection's first such send.
+//   - Over STOMP, a send with [stomp.HeaderRestore] bypasses only the routes, and needs that permission only for them.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
