@@ -69,6 +69,19 @@ func (r setRun) timeQueueSets(n int) {
 	r.action("delete", operation.DeleteQueues(queues), "deleted %d queues", n)
 }
 
+// CheckLoad implements [operation.Loader].
+func (r setRun) CheckLoad(context.Context, string) (client.Peer, error) { return client.Peer{}, nil }
+
+// Load implements [operation.Loader].
+func (r setRun) Load(ctx context.Context, queue string, messages io.Reader, progress func(int)) (feed.Loaded, error) {
+	conn, err := client.New(client.Config{Addresses: r.c.StompAddresses(), Resend: true, Shovel: true})
+	require.NoError(r.b, err)
+	defer conn.Close()
+	sender := feed.NewSender(conn, feed.Config{To: "/queue/" + queue, Progress: progress})
+	err = sender.Load(ctx, messages)
+	return sender.Loaded(), err
+}
+
 func (r setRun) timeMessageSets(n int) {
 	create := func(queue string, fill func(io.Writer) error) (string, error) {
 		base := filepath.Join(r.b.TempDir(), queue)
@@ -77,19 +90,11 @@ func (r setRun) timeMessageSets(n int) {
 		defer file.Close()
 		return base, fill(file)
 	}
-	load := func(ctx context.Context, queue string, messages io.Reader, progress func(int)) (int, error) {
-		conn, err := client.New(client.Config{Addresses: r.c.StompAddresses(), Resend: true, Shovel: true})
-		require.NoError(r.b, err)
-		defer conn.Close()
-		sender := feed.NewSender(conn, feed.Config{To: "/queue/" + queue, Progress: progress})
-		err = sender.Load(ctx, messages)
-		return sender.Sent(), err
-	}
 	r.send(r.b, n, func(int) string { return "/queue/new" }, nil)
 	r.action("move", operation.Move(operation.Messages{Queues: []string{"new"}}, "all"), "moved %d messages", n)
 	all := operation.Messages{Queues: []string{"all"}}
 	saved := r.action("save", withoutPreview(operation.Export(all, create)), "%d messages", n).Saved
-	r.action("load", operation.Load(saved, load), "loaded %d messages", n)
+	r.action("load", operation.Load(saved, r), "loaded %d messages", n)
 	all.Filter.Text = "xxx"
 	r.action("purge-text", operation.Purge(all), "deleted %d messages", 2*n)
 
