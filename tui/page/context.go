@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -11,9 +12,11 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/adminapi"
+	"baton/node/adminapi/sets"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
+	"baton/tui/operation"
 	"baton/tui/style"
 )
 
@@ -61,9 +64,11 @@ type Context struct {
 	Screen  string         // name of the current screen
 	Status  Status
 	Dialogs dialog.Stack
+	Saved   operation.SavedFile // the last file that any screen has saved, until a load has run
 
 	running *runningOperation // nil if there is none
 	outcome *outcome          // result of an earlier operation that is still shown or checked; may be nil
+	unsaved operation.Unsaved // what the exports of this console have omitted
 
 	Base         context.Context // parent context of all commands
 	Queues       Queues          // queue operations; nil if queues cannot be accessed
@@ -72,7 +77,9 @@ type Context struct {
 	ReadOnly     string          // reason why changes to the cluster are refused; empty if they are allowed
 	Past         string          // reason why changes are refused behind a view of the past; empty if the view is live
 	ExportDir    string          // directory for saved files; empty disables saving
+	Home         string          // directory for ~ in a path; empty if it is unknown
 	CommandFlags string          // flags that select this cluster on the command line; may be empty
+	SendFlags    string          // replace CommandFlags in baton send
 	Clipboard    io.Writer       // terminal that receives OSC 52 sequences
 
 	// Open follows a link. The esc key then returns to the current screen.
@@ -173,6 +180,29 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 	}
 }
 
+// Request returns a command that calls fetch in the background with a timeout. It then passes the results to apply on the
+// Bubble Tea goroutine.
+func Request[T any](
+	c *Context, timeout time.Duration, fetch func(context.Context, Queues) (T, error), apply func(T, error) tea.Cmd,
+) tea.Cmd {
+	queues := c.Queues
+	return c.Async(timeout, func(ctx context.Context) tea.Msg {
+		result, err := fetch(ctx, queues)
+		return callbackMsg(func() tea.Cmd { return apply(result, err) })
+	})
+}
+
+// Change runs a change that is no operation in the background. It then shows the returned text or error, and calls reload.
+func (c *Context) Change(timeout time.Duration, change func(context.Context, Queues) (string, error), reload func() tea.Cmd) tea.Cmd {
+	waiting := c.Status.Info("waiting for the leader" + c.Theme.Glyphs.Ellipsis)
+	return tea.Batch(waiting, Request(c, timeout, change, func(text string, err error) tea.Cmd {
+		if sets.IsInDoubt(err) {
+			err = fmt.Errorf("the change may still take effect: %w", err) // the footer cuts off the end of the text
+		}
+		return tea.Batch(c.Status.Report(text, err), reload())
+	}))
+}
+
 // Confirm opens a confirmation dialog with a fixed text, and calls accept if the user agrees. See
 // [Context.OpenConfirmation] for the subject.
 func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
@@ -222,8 +252,7 @@ type Queues interface {
 	// Browse returns the messages unchanged, so the caller must escape their texts.
 	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
 	Publish(ctx context.Context, queue, text string) (id string, err error)
-	// Load is an [operation.Loader].
-	Load(ctx context.Context, queue string, messages io.Reader, progress func(sent int)) (sent int, err error)
+	operation.Loader
 	// Connections returns the clients that consume from the queue, or all clients if queue is empty.
 	Connections(ctx context.Context, queue string) ([]adminapi.Connection, error)
 	// Blocks returns the active blocks on clients, oldest first.

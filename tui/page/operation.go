@@ -1,9 +1,11 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -83,7 +85,7 @@ func (c *Context) Start(plan *operation.Plan, done Done) tea.Cmd {
 		if admin, err := queues.Leader(); err != nil {
 			result = operation.Result{Summary: "did not " + plan.Title, Left: []string{"Nothing was changed: " + err.Error() + "."}}
 		} else {
-			result = plan.Run(ctx, admin, run.report)
+			result = plan.Run(ctx, admin, run.report).CheckLoad(ctx, queues)
 		}
 		queues.RecordAction(result.String(), result.Changed)
 		return callbackMsg(func() tea.Cmd { return tea.Batch(c.finishOperation(run, result), done(result)) })
@@ -97,7 +99,9 @@ func (c *Context) refuseSecondOperation() tea.Cmd {
 // finishOperation shows a result. The status line suffices unless the user must read or do more.
 func (c *Context) finishOperation(run *runningOperation, result operation.Result) tea.Cmd {
 	c.running = nil
-	if len(result.Left) == 0 && c.CommandLine(result.Reverse) == "" {
+	c.Saved = cmp.Or(result.Saved, c.Saved)
+	c.unsaved = c.unsaved.With(result.Unsaved)
+	if len(result.Left)+len(result.Notes) == 0 && c.CommandLine(result.Reverse) == "" {
 		return c.Status.Info(result.Summary)
 	}
 	c.outcome = &outcome{Result: result, title: run.title}
@@ -207,9 +211,9 @@ func (c *Context) RenderOperation(maxRows int) []string {
 			box.Title, box.Alarm = t.Paint(style.Warn, "incomplete"), style.Warn
 		}
 		box.Footer = t.Paint(style.Dim, "esc close")
-		lines = append(wrapText(t, style.Text, o.Summary, w), wrapText(t, style.Strong, o.remainder, w)...)
-		for _, text := range o.Left {
-			lines = append(lines, wrapText(t, style.Text, text, w)...)
+		lines = append(WrapText(t, style.Text, o.Summary, w), WrapText(t, style.Strong, o.remainder, w)...)
+		for _, text := range slices.Concat(o.Left, o.Notes) {
+			lines = append(lines, WrapText(t, style.Text, text, w)...)
 		}
 		if o.Saved.Path != "" && c.ReadOnly == "" && c.Screen == QueueScreen {
 			box.Footer = t.Paint(style.Dim, LoadKey+" load again  esc close")
@@ -221,8 +225,8 @@ func (c *Context) RenderOperation(maxRows int) []string {
 	return box.Render(t, lines, c.W, min(len(lines)+2, maxRows))
 }
 
-// wrapText sanitizes text and draws it in lines of w cells. It also breaks a word that is too long, such as a path.
-func wrapText(t style.Theme, role style.Role, text string, w int) (lines []string) {
+// WrapText sanitizes text and draws it in lines of w cells. It also breaks a word that is too long, such as a path.
+func WrapText(t style.Theme, role style.Role, text string, w int) (lines []string) {
 	for _, wrapped := range textfmt.Wrap(component.Clean(text), w) {
 		for _, line := range component.Break(wrapped, w) {
 			lines = append(lines, t.Paint(role, line))
