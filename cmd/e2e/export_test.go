@@ -39,7 +39,8 @@ func exportAndLoadTwice(t *testing.T, b *testBroker) {
 	require.NoError(t, os.WriteFile(path, []byte(exported), 0o600))
 	for _, source := range []string{path, "-"} {
 		o := baton(t, exported, "send", "q", "--uri", b.stomp, "--load", source, "--window", "100")
-		require.Equal(t, outcome{stderr: fmt.Sprintf("%d sent to /queue/q\n", exportCount)}, o)
+		const summary = "%d sent to /queue/q\n%[1]d messages returned to the original queue and bypassed its routes.\n"
+		require.Equal(t, outcome{stderr: fmt.Sprintf(summary, exportCount)}, o)
 	}
 }
 
