@@ -12,7 +12,31 @@
     <profile>
       <id>javax</id>
       <dependencies>
-        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>5.17.6</version></dependency>
+        <dependency>
+          <groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>5.17.6</version>
+          <exclusions>
+            <exclusion><groupId>org.apache.geronimo.specs</groupId><artifactId>geronimo-jms_1.1_spec</artifactId></exclusion>
+          </exclusions>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.activemq</groupId><artifactId>activemq-jms-pool</artifactId><version>5.17.6</version>
+          <exclusions>
+            <exclusion><groupId>org.apache.geronimo.specs</groupId><artifactId>geronimo-jms_1.1_spec</artifactId></exclusion>
+          </exclusions>
+        </dependency>
+        <!-- Spring 5 needs the interfaces of JMS 2.0. This version of them has the javax names. -->
+        <dependency><groupId>jakarta.jms</groupId><artifactId>jakarta.jms-api</artifactId><version>2.0.3</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-context</artifactId><version>5.3.39</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-jms</artifactId><version>5.3.39</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>1.7.36</version></dependency>
+      </dependencies>
+    </profile>
+    <profile> <!-- with the last Spring for JMS 1.1 -->
+      <id>javax-5.14</id>
+      <dependencies>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>5.14.5</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-jms-pool</artifactId><version>5.14.5</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-jms</artifactId><version>4.3.30.RELEASE</version></dependency>
         <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>1.7.36</version></dependency>
       </dependencies>
     </profile>
@@ -20,6 +44,9 @@
       <id>jakarta</id>
       <dependencies>
         <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-client</artifactId><version>6.4.1</version></dependency>
+        <dependency><groupId>org.apache.activemq</groupId><artifactId>activemq-jms-pool</artifactId><version>6.4.1</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-context</artifactId><version>7.1.0</version></dependency>
+        <dependency><groupId>org.springframework</groupId><artifactId>spring-jms</artifactId><version>7.1.0</version></dependency>
         <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version></dependency>
       </dependencies>
     </profile>
