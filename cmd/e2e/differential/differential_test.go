@@ -52,18 +52,25 @@ type setup struct {
 	name       string
 	Logins     bool
 	StoreLimit int // in bytes; 0 keeps the default
+	nodeFlags  string
 }
 
 var (
-	withoutLogins  = setup{name: "without logins"}
-	withLogins     = setup{name: "with logins", Logins: true}
-	withStoreLimit = setup{name: "with a store limit", StoreLimit: 16 << 20}
+	withoutLogins    = setup{name: "without logins"}
+	withLogins       = setup{name: "with logins", Logins: true}
+	withStoreLimit   = setup{name: "with a store limit", StoreLimit: 16 << 20}
+	withLittleMemory = setup{
+		name:      "with little memory",
+		nodeFlags: fmt.Sprint("--memory 256MiB --max-transaction-size ", smallTransactionLimit),
+	}
 )
 
 func TestRandomProgramsBehaveAsOnActiveMQ(t *testing.T) {
 	batontest.Long(t, "starts ActiveMQ and a node")
 	seed := batontest.Seed(t)
-	agent := startAgent(t, []string{"jakarta", "javax"}[seed&1])
+	profile := []string{"javax-5.14", "javax", "jakarta"}[seed%3]
+	t.Log("JMS client:", profile)
+	agent := startAgent(t, profile)
 	binary := filepath.Join(t.TempDir(), "baton")
 	runCommand(t, "go", "build", "-buildvcs=false", "-o", binary, "../../baton")
 
@@ -235,7 +242,7 @@ func startBrokers(t *testing.T, s setup, binary, agent string) (activeMQ, baton 
 		openwire: fmt.Sprint("127.0.0.1:", port+3),
 		agent:    activeMQ.agent,
 	}
-	startNode(t, binary, xml, baton)
+	startNode(t, binary, xml, baton, strings.Fields(s.nodeFlags))
 	if s.StoreLimit > 0 {
 		// ActiveMQ has no time limit that a longer period could reach.
 		activeMQ.store = startLimitedStore(t, activeMQ.stomp, s.StoreLimit, time.Second)
@@ -254,13 +261,14 @@ func runCommand(t *testing.T, name string, args ...string) {
 }
 
 // startNode imports an activemq.xml, and runs a cluster of one node with the result until the test ends.
-func startNode(t *testing.T, binary, xml string, b broker) {
+func startNode(t *testing.T, binary, xml string, b broker, flags []string) {
 	dir := t.TempDir()
 	imported := filepath.Join(dir, "imported")
 	runCommand(t, binary, "config", "import", xml, "--out", imported)
 	node := exec.CommandContext(t.Context(), binary, "node", "run", "--config", filepath.Join(imported, "baton.yaml"),
 		"--id", "n1", "--replicas", "1", "--data-dir", filepath.Join(dir, "data"), "--zk", zktest.Dev(t), "--zk-session-timeout", "30s",
 		"--listen-stomp", b.stomp, "--listen-openwire", b.openwire, "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0")
+	node.Args = append(node.Args, flags...)
 	var log strings.Builder
 	node.Stderr = &log
 	require.NoError(t, node.Start())
@@ -293,8 +301,11 @@ func startAgent(t *testing.T, profile string) string {
 
 	text, err := os.ReadFile(filepath.Join("testdata", "Agent.java"))
 	require.NoError(t, err)
+	if profile == "jakarta" { // ActiveMQ 6 uses the jakarta names for the same interfaces
+		text = bytes.ReplaceAll(text, []byte("javax.jms"), []byte("jakarta.jms"))
+	}
 	source := filepath.Join(t.TempDir(), "Agent.java")
-	require.NoError(t, os.WriteFile(source, []byte(strings.ReplaceAll(string(text), "javax.jms", profile+".jms")), 0o600))
+	require.NoError(t, os.WriteFile(source, text, 0o600))
 	cmd := exec.Command("java", append(slices.Clone(smallJVM), "-Xmx512m", "-cp", filepath.Join(jars, "*"), source)...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr

@@ -7,13 +7,16 @@
 // reference/activemq-differences.md lists it.
 //
 // Besides plain messaging, the programs use logins and permissions, the scheduler, XA transactions, a full
-// store, and selectors that are built from received headers. Logins and the store limit each have their own
-// pair of brokers. ActiveMQ can lose a message in some XA programs, so the test also checks Baton's queues
-// against the committed transactions.
+// store, and selectors that are built from received headers. Logins, the store limit and the memory limits each
+// have their own pair of brokers.
+// ActiveMQ can lose a message in some XA programs, so the test also checks Baton's queues against the committed transactions.
+//
+// In half of the programs, the JMS clients take their connections from a pool, which closes a connection after any error.
+// Those clients also use plain listeners and Spring's listener containers.
 //
 // A second test compares the times of random cron expressions with those of ActiveMQ's parser.
 //
-// The JMS clients are ActiveMQ's own, and run in testdata/Agent.java. To run more programs:
+// The JMS clients are ActiveMQ's own, and run in testdata/Agent.java. The seed selects their version. To run more programs:
 //
 //	eval "$(.ci/setup --env)"
 //	BATON_TESTS=all BATON_EXHAUSTIVE=1 BATON_SEED=7 go test ./cmd/e2e/differential -v -timeout 0 -programs 2000

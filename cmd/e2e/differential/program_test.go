@@ -137,6 +137,7 @@ type generator struct {
 	persistence string // "true", "false" or "mixed"
 	expiring    bool
 	user        string // the login of the clients, or "" for a broker without logins
+	factory     string // of the JMS clients; an element of factories
 	smallBodies bool
 	unordered   bool // timers or transactions decide the order of the messages
 	sent        int
@@ -172,6 +173,9 @@ var families = append(messagingFamilies(),
 	family{"permissions", withLogins, (*generator).tryPermissions},
 	family{"with a login", withLogins, (*generator).anyProgram},
 	family{"full store", withStoreLimit, (*generator).sendToFullStore},
+	family{"large batch", withLittleMemory, (*generator).workInLargeBatch},
+	family{"oversized transaction", withLittleMemory, (*generator).exceedTransactionLimit},
+	family{"unread replies", withLittleMemory, (*generator).leaveRepliesUnread},
 )
 
 func messagingFamilies() []family {
@@ -187,7 +191,7 @@ func familyOf(number int) family { return families[number%len(families)] }
 // generate returns the program with the given number. Equal arguments give equal programs.
 func generate(seed uint64, number int) []step {
 	f := familyOf(number)
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(number)))}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(number))), factory: factoryOf(number)}
 	g.persistence = pick(g, "true", "true", "true", "false", "mixed")
 	if f.setup.Logins {
 		g.user = "admin"
@@ -215,7 +219,9 @@ func (g *generator) newClientOver(protocol, name string) *connection {
 
 // listen subscribes with automatic acknowledgement and no options.
 func (g *generator) listen(c *connection, name string) {
-	g.add(c, "subscribe", fields{"id": "s", "destination": g.destination(c, name)})
+	args := fields{"id": "s", "destination": g.destination(c, name)}
+	g.maybeUseListener(c, args)
+	g.add(c, "subscribe", args)
 }
 
 // exchangeMessages builds a program in which producers and consumers use the destinations of a topology.
@@ -263,6 +269,9 @@ func (g *generator) add(c *connection, op string, args fields) {
 	if op == "connect" && user != "" {
 		args["login"] = user
 		args["passcode"] = cmp.Or(args["passcode"], user+"-secret")
+	}
+	if op == "connect" && c.protocol == overJMS && args["ack"] != "xa" { // a pool for XA needs a transaction manager
+		args["factory"] = cmp.Or(args["factory"], g.factory)
 	}
 	g.steps = append(g.steps, step{c.name, c.protocol, op, args, g.anyOrder(c)})
 }
@@ -382,6 +391,7 @@ func (g *generator) subscribe(c *connection) {
 			args["destination"] += fmt.Sprintf("%cconsumer.%s=%s", "?&"[min(i, 1)], name, options[name])
 		}
 	}
+	g.maybeUseListener(c, args)
 	c.subscribed = true
 	g.add(c, "subscribe", args)
 }
@@ -472,7 +482,7 @@ func (g *generator) finish() {
 		}
 	}
 	drain := func(s source, selector string) {
-		c := &connection{name: "drain", protocol: pick(g, overJMS, overSTOMP), source: s}
+		c := &connection{name: "drain", protocol: pick(g, overJMS, overSTOMP), source: s, ackMode: "auto"}
 		connect := fields{"accept-version": "1.2"}
 		subscribe := fields{"id": "s", "destination": g.destination(c, s.name)}
 		if s.durable {
@@ -481,6 +491,7 @@ func (g *generator) finish() {
 		if selector != "" {
 			subscribe["selector"] = selector
 		}
+		g.maybeUseListener(c, subscribe)
 		g.add(c, "connect", connect)
 		g.add(c, "subscribe", subscribe)
 		g.add(c, "receive", fields{})

@@ -3,15 +3,21 @@ import java.net.*;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.*;
+import java.util.concurrent.*;
 import javax.jms.*;
 import javax.transaction.xa.*;
 import org.apache.activemq.*;
 import org.apache.activemq.broker.scheduler.CronParser;
 import org.apache.activemq.command.*;
+import org.apache.activemq.jms.pool.*;
+import org.apache.activemq.transport.DefaultTransportListener;
+import org.springframework.jms.connection.*;
+import org.springframework.jms.listener.*;
 
 /**
  * Executes the JMS steps of the differential test. The program prints its port, and exits at the end of
  * its input. Each socket controls one JMS connection with one session and at most one consumer.
+ * A listener has a session of its own.
  *
  * <p>A request is one line of URL-encoded arguments. The response has one such line for each received
  * message, and ends with a line that has the key "outcome".
@@ -36,9 +42,14 @@ public class Agent {
     }
   }
 
-  private ActiveMQConnection connection;
+  private ConnectionFactory factory;
+  private Connection shared; // as the factory has returned it
+  private ActiveMQConnection connection; // without the wrapper of a pool
+  private volatile Throwable poolError; // the error after which a pool closes the connection
   private Session session;
   private MessageConsumer consumer;
+  private AbstractMessageListenerContainer container;
+  private BlockingQueue<javax.jms.Message> heard; // the messages of a listener, or null
   private MessageProducer asyncProducer;
   private Destination temporary;
   private boolean otherProcess; // the connection acts as if it belonged to another JVM
@@ -63,9 +74,13 @@ public class Agent {
           result.put("outcome", e.getClass().getSimpleName());
           result.put("detail", String.valueOf(e.getMessage()));
         }
+        if (poolError != null && !args.get("op").equals("connect")) {
+          result.put("outcome", "closed");
+          result.put("detail", poolError.toString());
+        }
         out.println(encode(result));
       }
-      if (connection != null) connection.close();
+      disconnect();
     } catch (IOException | JMSException e) {
       e.printStackTrace();
     }
@@ -81,11 +96,12 @@ public class Agent {
       case "await" -> await();
       case "ack" -> acknowledge();
       case "commit" -> session.commit();
+      case "try-commit" -> tryCommit();
       case "rollback" -> session.rollback();
       case "recover" -> session.recover();
       case "unsubscribe" -> closeConsumer();
       case "remove" -> session.unsubscribe(args.get("name"));
-      case "disconnect" -> connection.close();
+      case "disconnect" -> disconnect();
       case "xa-start" -> resource().start(xid(), XAResource.TMNOFLAGS);
       case "xa-end" -> resource().end(xid(), XAResource.TMSUCCESS);
       case "xa-prepare" -> resource().prepare(xid());
@@ -97,31 +113,89 @@ public class Agent {
     }
     if (Set.of("commit", "rollback", "recover", "unsubscribe").contains(op)) unsettled.clear();
     // Most commands are asynchronous. A new producer costs a round trip, which orders them before the next step.
-    if (!Set.of("connect", "send", "disconnect", "cron").contains(op)) session.createProducer(null).close();
+    if (!Set.of("connect", "send", "disconnect", "cron").contains(op)) unwrap(session).createProducer(null).close();
+  }
+
+  /** Returns the session without the wrapper of a pool, which would reuse a producer. */
+  private static Session unwrap(Session session) throws JMSException {
+    return switch (session) {
+      case PooledSession pooled -> pooled.getInternalSession();
+      case SessionProxy cached -> cached.getTargetSession();
+      default -> session;
+    };
+  }
+
+  private void tryCommit() throws JMSException {
+    try {
+      session.commit();
+    } catch (TransactionRolledBackException e) {
+      result.put("detail", e.getMessage());
+    }
+  }
+
+  private void disconnect() throws JMSException {
+    if (container != null) closeConsumer();
+    if (factory instanceof PooledConnectionFactory pool) pool.stop();
+    if (factory instanceof CachingConnectionFactory cache) cache.destroy();
+    if (connection != null) connection.close();
+  }
+
+  /** Wraps a factory in the pool that the argument "factory" names, and records the errors that reach the pool. */
+  private ConnectionFactory pool(ActiveMQConnectionFactory target) {
+    String kind = args.getOrDefault("factory", "bare");
+    if (kind.equals("bare")) return target;
+    target.setTransportListener(new DefaultTransportListener() {
+      @Override
+      public void onCommand(Object command) {
+        if (command instanceof ConnectionError error) poolError = error.getException();
+      }
+
+      @Override
+      public void onException(IOException error) {
+        poolError = error;
+      }
+    });
+    if (kind.equals("pooled")) {
+      PooledConnectionFactory pool = new PooledConnectionFactory();
+      pool.setConnectionFactory(target);
+      return pool;
+    }
+    CachingConnectionFactory cache = new CachingConnectionFactory(target);
+    cache.setCacheConsumers(false); // the step "unsubscribe" must end the subscription
+    return cache;
   }
 
   private void connect() throws JMSException {
     boolean xa = "xa".equals(args.get("ack"));
     String uri = args.get("uri");
-    ActiveMQConnectionFactory factory = xa ? new ActiveMQXAConnectionFactory(uri) : new ActiveMQConnectionFactory(uri);
+    ActiveMQConnectionFactory target = xa ? new ActiveMQXAConnectionFactory(uri) : new ActiveMQConnectionFactory(uri) {
+      @Override
+      protected ActiveMQConnection createActiveMQConnection(String user, String password) throws JMSException {
+        return connection = super.createActiveMQConnection(user, password);
+      }
+    };
     otherProcess = args.containsKey("other-process");
-    if (otherProcess) factory.setConnectionIDPrefix("ID:other-process");
-    factory.setTrustAllPackages(true);
-    factory.setUseCompression(args.containsKey("compress"));
-    factory.setOptimizeAcknowledge(args.containsKey("optimizeAcknowledge"));
-    factory.setClientID(args.get("client-id"));
-    factory.getRedeliveryPolicy().setInitialRedeliveryDelay(0);
-    factory.getRedeliveryPolicy().setRedeliveryDelay(0);
-    factory.getRedeliveryPolicy().setMaximumRedeliveries(number("maximumRedeliveries", 6));
-    factory.setWatchTopicAdvisories(false);
-    connection = (ActiveMQConnection) factory.createConnection(args.get("login"), args.get("passcode"));
-    connection.start();
+    if (otherProcess) target.setConnectionIDPrefix("ID:other-process");
+    target.setTrustAllPackages(true);
+    target.setUseCompression(args.containsKey("compress"));
+    target.setOptimizeAcknowledge(args.containsKey("optimizeAcknowledge"));
+    target.setClientID(args.get("client-id"));
+    target.setUserName(args.get("login"));
+    target.setPassword(args.get("passcode"));
+    target.getRedeliveryPolicy().setInitialRedeliveryDelay(0);
+    target.getRedeliveryPolicy().setRedeliveryDelay(0);
+    target.getRedeliveryPolicy().setMaximumRedeliveries(number("maximumRedeliveries", 6));
+    target.setWatchTopicAdvisories(false);
+    factory = pool(target);
+    shared = factory.createConnection();
+    if (xa) connection = (ActiveMQConnection) shared;
+    shared.start();
     if (xa) {
       session = ((XAConnection) connection).createXASession();
       return;
     }
     int mode = List.of("transacted", "auto", "client", "dups-ok", "individual").indexOf(args.getOrDefault("ack", "auto"));
-    session = connection.createSession(mode == Session.SESSION_TRANSACTED, mode);
+    session = shared.createSession(mode == Session.SESSION_TRANSACTED, mode);
     // A connection with a blocked send cannot create a producer.
     asyncProducer = session.createProducer(null);
   }
@@ -190,7 +264,9 @@ public class Agent {
   }
 
   private void send() throws JMSException {
-    javax.jms.Message m = newMessage(args.get("kind"), args.get("body"));
+    javax.jms.Message m = args.containsKey("size")
+        ? session.createTextMessage("x".repeat(number("size", 0)))
+        : newMessage(args.get("kind"), args.get("body"));
     m.setJMSCorrelationID(args.get("correlation-id"));
     m.setJMSType(args.get("type"));
     if (args.containsKey("reply-to")) m.setJMSReplyTo(destination("reply-to"));
@@ -205,7 +281,7 @@ public class Agent {
     MessageProducer producer = async ? asyncProducer : session.createProducer(to);
     producer.setDisableMessageTimestamp(args.containsKey("no-timestamp"));
     int mode = args.get("persistent").equals("true") ? DeliveryMode.PERSISTENT : DeliveryMode.NON_PERSISTENT;
-    producer.send(to, m, mode, number("priority", 4), number("ttl", 0));
+    for (int i = 0; i < number("copies", 1); i++) producer.send(to, m, mode, number("priority", 4), number("ttl", 0));
     if (!async) producer.close();
     result.put("message-id", m.getJMSMessageID());
     result.put("timestamp", "" + m.getJMSTimestamp());
@@ -266,23 +342,61 @@ public class Agent {
     }
   }
 
-  private void subscribe() throws JMSException {
+  private void subscribe() throws JMSException, InterruptedException {
     Destination d = destination("destination");
+    String listener = args.get("listener");
+    heard = listener == null ? null : new LinkedBlockingQueue<>();
+    switch (listener) {
+      case null -> consumer = createConsumer(session, d);
+      case "plain" -> {
+        consumer = createConsumer(shared.createSession(false, Session.AUTO_ACKNOWLEDGE), d);
+        consumer.setMessageListener(heard::add);
+      }
+      case "simple" -> startContainer(new SimpleMessageListenerContainer(), d);
+      default -> {
+        DefaultMessageListenerContainer polling = new DefaultMessageListenerContainer();
+        polling.setReceiveTimeout(50);
+        startContainer(polling, d);
+        long deadline = System.currentTimeMillis() + number("patience", 0);
+        while (!polling.isRegisteredWithDestination()) {
+          if (System.currentTimeMillis() > deadline) throw new JMSException("the container has not subscribed");
+          Thread.sleep(5);
+        }
+      }
+    }
+  }
+
+  private MessageConsumer createConsumer(Session in, Destination d) throws JMSException {
     boolean noLocal = args.containsKey("noLocal");
-    consumer = args.containsKey("name")
-        ? session.createDurableSubscriber((Topic) d, args.get("name"), args.get("selector"), noLocal)
-        : session.createConsumer(d, args.get("selector"), noLocal);
+    return args.containsKey("name")
+        ? in.createDurableSubscriber((Topic) d, args.get("name"), args.get("selector"), noLocal)
+        : in.createConsumer(d, args.get("selector"), noLocal);
+  }
+
+  private void startContainer(AbstractMessageListenerContainer created, Destination d) {
+    container = created;
+    container.setConnectionFactory(factory);
+    container.setDestination(d);
+    container.setMessageSelector(args.get("selector"));
+    if (args.containsKey("name")) container.setDurableSubscriptionName(args.get("name"));
+    container.setMessageListener((MessageListener) heard::add);
+    container.afterPropertiesSet();
+    container.start();
   }
 
   private void closeConsumer() throws JMSException {
     if (consumer != null) consumer.close();
+    if (container != null) container.shutdown();
     consumer = null;
+    container = null;
+    heard = null;
   }
 
   /** Waits "patience" ms for each of the first "expect" messages, and "quiet" ms for each further one. */
-  private void receive() throws JMSException {
-    for (int n = 0; consumer != null && n < number("limit", 1000); n++) {
-      javax.jms.Message m = consumer.receive(number(n < number("expect", 0) ? "patience" : "quiet", 0));
+  private void receive() throws JMSException, InterruptedException {
+    for (int n = 0; (consumer != null || heard != null) && n < number("limit", 1000); n++) {
+      int millis = number(n < number("expect", 0) ? "patience" : "quiet", 0);
+      javax.jms.Message m = heard != null ? heard.poll(millis, TimeUnit.MILLISECONDS) : consumer.receive(millis);
       if (m == null) return;
       unsettled.add(m);
       out.println(encode(describe(m)));
