@@ -118,6 +118,21 @@ func (l *appLedger) missing() []string {
 	return missing
 }
 
+// unexpectedDeadLetters describes each dead letter that no worker rejects.
+func (l *appLedger) unexpectedDeadLetters() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var unexpected []string
+	for _, path := range slices.Sorted(maps.Keys(l.deadLetters)) {
+		stage := 1 + strings.Count(path, ".")
+		if !dividesJob(l.plan.stages[stage].rejectEvery, path) {
+			unexpected = append(unexpected,
+				fmt.Sprintf("%s became a dead letter after deliveries to %v: %s", path, l.received[path], l.deadLetters[path]))
+		}
+	}
+	return unexpected
+}
+
 // traceLocked describes the last record on the way to an outcome.
 func (l *appLedger) traceLocked(want appOutcome) string {
 	segments := strings.Split(want.path, ".")

@@ -36,7 +36,6 @@ var listenerAckModes = []string{"auto", "dups-ok", "optimized", "client", "indiv
 // The last round has no break.
 type listenerPlan struct {
 	likeActiveMQ bool
-	jmsClient    string // Maven profile of the JMS client
 	breaks       []string
 	consumers    []listenerConsumer
 	// limitsPrefetch gives the policy jms-prefetch to the queues of the modes "auto" and "optimized".
@@ -48,6 +47,8 @@ type listenerPlan struct {
 type listenerConsumer struct {
 	Name       string // also the name of the destination
 	Connection string
+	Factory    jmsFactory
+	Container  jmsContainer
 	Ack        string
 	Durable    bool // the consumer is a durable subscriber of a topic, and does not read a queue
 	Listener   bool // the consumer uses a MessageListener instead of receive
@@ -65,10 +66,7 @@ type listenerConsumer struct {
 // connection, a busy listener on a shared connection, and a consumer of short jobs on a shared connection.
 func newListenerPlan(seed uint64) *listenerPlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	p := &listenerPlan{
-		likeActiveMQ: rng.IntN(2) == 0,
-		jmsClient:    []string{"javax", "jakarta"}[seed%2],
-	}
+	p := &listenerPlan{likeActiveMQ: rng.IntN(2) == 0}
 	for range 2 + rng.IntN(2) {
 		p.breaks = append(p.breaks, oneOf(rng, "kill", "stop", "transfer", listenerDisconnect))
 	}
@@ -82,6 +80,17 @@ func newListenerPlan(seed uint64) *listenerPlan {
 		p.addConsumer(rng, fmt.Sprintf("shared%d", shortOrder[i]%sharedConnections), ack, false)
 	}
 	p.limitsPrefetch = rng.IntN(2) == 0
+
+	framework := newJMSFramework(seed)
+	for i := range p.consumers {
+		c := &p.consumers[i]
+		c.Factory = framework.factory(c.Connection)
+		c.Container = framework.container(c.Connection, c.Ack)
+		if c.Container != noContainer {
+			c.Listener = true
+			c.Batch = false
+		}
+	}
 	return p
 }
 
@@ -111,7 +120,7 @@ func (p *listenerPlan) addConsumer(rng *rand.Rand, connection, ack string, busy 
 // String returns the settings, the breaks and the consumers, on several lines.
 func (p *listenerPlan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "like ActiveMQ: %v\nJMS client: %s\nbreaks: %v\n", p.likeActiveMQ, p.jmsClient, p.breaks)
+	fmt.Fprintf(&b, "like ActiveMQ: %v\nbreaks: %v\n", p.likeActiveMQ, p.breaks)
 	fmt.Fprintf(&b, "limits the prefetch: %v\n", p.limitsPrefetch)
 	for _, c := range p.consumers {
 		fmt.Fprintf(&b, "  %s\n", c)
@@ -181,6 +190,7 @@ func runListeners(t *testing.T, plan *listenerPlan, java *exec.Cmd) {
 		r.breakConnections(ctx, round)
 	}
 	r.checkJobs(ctx)
+	r.checkNoDeadLetters(ctx)
 	assert.Empty(t, r.cluster.TakeUnexpectedExits())
 }
 
@@ -299,6 +309,9 @@ func (r *listenerRun) awaitEvents(ctx context.Context, limit time.Duration, prob
 	r.t.Helper()
 	var waited time.Duration
 	for len(events) > 0 {
+		if r.t.Failed() {
+			r.t.FailNow() // the events of a closed connection never occur
+		}
 		if waited > limit {
 			r.t.Fatalf("%s: no progress for %v, and %d events are missing:\n%s", problem, limit, len(events), strings.Join(events, ", "))
 		}

@@ -60,7 +60,6 @@ type appPlan struct {
 	likeActiveMQ  bool
 	shortOfMemory bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
 	wait          string // value of the policy limits.wait; "" selects the default
-	jmsClient     string // Maven profile of the JMS client
 	stages        []appStage
 	faults        []fault.Fault
 	replies       appReplyPlan
@@ -102,8 +101,9 @@ type appHabits struct {
 	// NonPersistent makes a JMS worker send non-persistent messages, which are asynchronous by default.
 	NonPersistent bool
 	// SendOn is "same" for the consumer's session, "session" for another JMS session, and "connection"
-	// for a new connection for each send. Opening a JMS connection is slow, so a JMS worker then sends three
-	// of four messages on another session. With "session", a STOMP worker sends outside its transaction.
+	// for a new connection for each send, which a pool takes from its one connection. Opening a JMS connection is slow, so a JMS
+	// worker then sends three of four messages on another session.
+	// With "session", a STOMP worker sends outside its transaction.
 	SendOn string
 	// Headers is "new", "copied" for a copy of all received headers, or "dedup" for new headers with a
 	// deduplication ID.
@@ -115,8 +115,10 @@ type appHabits struct {
 	// started jobs and then restarts. A JMS handler finishes its started job.
 	Outlives     string
 	ClientID     bool
-	RestartAfter int // the worker closes its connection once, after this number of jobs; 0 means never
-	PauseMS      int // processing time of a job
+	RestartAfter int          // the worker closes its connection once, after this number of jobs; 0 means never
+	PauseMS      int          // processing time of a job
+	Factory      jmsFactory   // of a JMS worker
+	Container    jmsContainer // of a JMS worker; it ends each batch in place of the worker
 }
 
 // oneOf returns a random element of choices.
@@ -130,7 +132,6 @@ func newAppPlan(seed uint64) *appPlan {
 		likeActiveMQ:  seed%2 == 0,
 		shortOfMemory: seed%4 == 1 || seed%4 == 2,
 		wait:          oneOf(rng, "", "", "500ms", "unlimited"),
-		jmsClient:     oneOf(rng, "javax", "jakarta"),
 		faults:        planAppFaults(rng),
 	}
 	p.addProducers(rng)
@@ -145,8 +146,49 @@ func newAppPlan(seed uint64) *appPlan {
 		p.stages[2].limitMessages = 10
 		p.stages[2].start = appFaultTime
 	}
-	p.replies = planAppReplies(rng)
+	framework := newJMSFramework(seed)
+	for i, s := range p.stages {
+		s.useFramework(framework, strconv.Itoa(i))
+	}
+	p.replies = planAppReplies(rng, framework)
 	return p
+}
+
+// useFramework selects the factories and containers of the JMS workers of the named stage, and of its subscriber.
+func (s appStage) useFramework(framework *jmsFramework, name string) {
+	if s.subscriber != nil {
+		s.subscriber.useFramework(framework, name+appCopySuffix)
+	}
+	for n := range s.workers {
+		h := &s.workers[n]
+		if h.Protocol != "jms" {
+			continue
+		}
+		connection := fmt.Sprint(name, "/", n)
+		h.Factory = framework.factory(connection)
+		h.Container = noContainer
+		if s.inputSize == 0 && !s.isSubscriber { // a producer
+			continue
+		}
+		ack := h.Ack
+		if h.Transaction || s.parts > 0 {
+			ack = "client" // in the automatic modes, a container does not redeliver a job whose listener has failed
+		}
+		h.Container = framework.container(connection, ack)
+		if h.Container != noContainer {
+			h.Ack = ack
+			h.Listener = true
+			h.Batch = 1
+			h.RestartAfter = 0
+		}
+	}
+}
+
+// mayRefuseAsyncSends reports whether a send of a JMS worker can exceed limits.wait, with no call that could throw the error.
+func (p *appPlan) mayRefuseAsyncSends(h appHabits) bool {
+	isInTransaction := h.Transaction && h.SendOn == "same"
+	hasTimeLimit := p.wait == "500ms" || p.wait == "" && !p.likeActiveMQ
+	return h.Confirm == "none" && !isInTransaction && hasTimeLimit
 }
 
 // planAppFaults returns a plan of the torture test at three times its speed, with two planned leader changes.
@@ -476,7 +518,7 @@ func (p *appPlan) policies() string {
 // String returns the configuration, the faults, the stages and the habits, on several lines.
 func (p *appPlan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%spattern: %s\nfaults: %s\nJMS client: %s\n", p.policies(), p.pattern, fault.FormatPlan(p.faults), p.jmsClient)
+	fmt.Fprintf(&b, "%spattern: %s\nfaults: %s\n", p.policies(), p.pattern, fault.FormatPlan(p.faults))
 	fmt.Fprintf(&b, "replies: %+v\n", p.replies)
 	for i, s := range p.stages {
 		fmt.Fprintf(&b, "stage %d: start %v, parts %d, size %d, retry every %d, reject every %d\n",

@@ -35,14 +35,23 @@ type appReplyPlan struct {
 	advisories bool   // value of jms.watchTopicAdvisories
 	startsLate bool   // the responder starts after the leader change
 	change     string // name of the fault that changes the leader
+
+	factories map[string]jmsFactory // by JMS client
+	container jmsContainer          // of the responder
 }
 
-func planAppReplies(rng *rand.Rand) appReplyPlan {
+func planAppReplies(rng *rand.Rand, framework *jmsFramework) appReplyPlan {
+	factories := map[string]jmsFactory{}
+	for _, name := range []string{"responder", "jms/0", "jms/1"} {
+		factories[name] = framework.factory(name)
+	}
 	return appReplyPlan{
 		transacted: rng.IntN(2) == 0,
 		advisories: rng.IntN(2) == 0,
 		startsLate: rng.IntN(3) == 0,
 		change:     oneOf(rng, "transfer", "restart", "kill"),
+		factories:  factories,
+		container:  framework.container("responder", "client"),
 	}
 }
 
@@ -108,7 +117,12 @@ func (r *appRun) abandonRequests(ctx context.Context) {
 // startReplyClient starts the responder or a requester in testdata/application/ReplyClient.java.
 func (r *appRun) startReplyClient(name string) {
 	plan := r.plan.replies
-	_, err := fmt.Fprintln(r.jms, "reply", name, appRequestQueue, plan.transacted, plan.advisories, appRequestTimeout.Milliseconds())
+	container := noContainer
+	if name == "responder" {
+		container = plan.container
+	}
+	_, err := fmt.Fprintln(r.jms, "reply", name, appRequestQueue, plan.transacted, plan.advisories, appRequestTimeout.Milliseconds(),
+		plan.factories[name], container)
 	require.NoError(r.t, err)
 }
 

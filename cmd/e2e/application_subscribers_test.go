@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ import (
 type topicSubscriber struct {
 	Name       string
 	Connection string
+	Factory    jmsFactory
+	Container  jmsContainer
 	Ack        string // an element of listenerAckModes
 	Topic      string // "busy" has messages during each break, and "quiet" has none
 	Slow       bool   // the subscriber is behind at each break
@@ -36,7 +39,6 @@ func planSubscribers(seed uint64) (plan *listenerPlan, subscribers []topicSubscr
 	rng := rand.New(rand.NewPCG(seed, 2))
 	plan = &listenerPlan{
 		likeActiveMQ: rng.IntN(2) == 0,
-		jmsClient:    []string{"javax", "jakarta"}[seed%2],
 		breaks:       []string{listenerDisconnect, oneOf(rng, "kill", "stop", "transfer"), oneOf(rng, "kill", listenerDisconnect)},
 	}
 	rng.Shuffle(len(plan.breaks), func(i, j int) { plan.breaks[i], plan.breaks[j] = plan.breaks[j], plan.breaks[i] })
@@ -47,26 +49,44 @@ func planSubscribers(seed uint64) (plan *listenerPlan, subscribers []topicSubscr
 			subscribers = append(subscribers, topicSubscriber{Name: topic + "." + ack, Connection: shared, Ack: ack, Topic: topic})
 		}
 	}
+
+	framework := newJMSFramework(seed)
+	for i := range subscribers {
+		s := &subscribers[i]
+		s.Factory = framework.factory(s.Connection)
+		s.Container = framework.container(s.Connection, s.Ack)
+		if s.Container == defaultContainer && s.Ack == "transacted" {
+			s.Container = simpleContainer // the other one ends the subscription after a failed commit, with any broker
+		}
+	}
 	return plan, subscribers
 }
 
-// runSubscribers runs the non-durable subscribers for a seed. java has the program for each Maven profile. It checks these rules:
+// runSubscribers runs the non-durable subscribers for a seed. The command runs the Java program. upgrade may be nil.
+// A leader change can lose the backlog of a subscriber. The function checks these rules:
 //
-//   - A reconnect to the same leader causes no loss and no error, and each repeat is marked.
+//   - No connection gets an error, and no message becomes a dead letter.
+//   - A reconnect to the same leader causes no loss, and each repeat is marked.
 //   - A subscriber receives all that is published to a new leader.
-//   - A slow subscriber gets an error for a missed message, unless that is from the last second or its acknowledgement was not due.
-//   - A subscriber of a quiet topic misses nothing, and gets no error.
-func runSubscribers(t *testing.T, seed uint64, java map[string]func(string, ...string) *exec.Cmd) {
+//   - A subscriber of a quiet topic misses nothing.
+func runSubscribers(t *testing.T, seed uint64, java *exec.Cmd, upgrade *appUpgrade) {
 	plan, subscribers := planSubscribers(seed)
-	t.Logf("like ActiveMQ: %v; JMS client: %s; breaks: %v", plan.likeActiveMQ, plan.jmsClient, plan.breaks)
+	transfer := slices.Index(plan.breaks, "transfer")
+	if transfer >= 0 && upgrade != nil {
+		plan.breaks[transfer] = "stop" // the earlier release must not lead again, because it would report the lost backlogs as errors
+	}
+	t.Logf("like ActiveMQ: %v; breaks: %v", plan.likeActiveMQ, plan.breaks)
 	r := &listenerRun{appRun: appRun{t: t, ledger: newAppLedger(nil)}, plan: plan}
 	r.cluster = launch(t, func(cfg *cluster.Config) {
 		cfg.DataDir = memoryDir(t)
 		if plan.likeActiveMQ {
 			cfg.Policies = "like: activemq\n"
 		}
+		if upgrade != nil {
+			cfg.Binary = upgrade.link
+		}
 	})
-	r.startJava(java[plan.jmsClient]("Subscribers"))
+	r.startJava(java)
 	ctx := t.Context()
 	defer func() {
 		if t.Failed() {
@@ -75,7 +95,11 @@ func runSubscribers(t *testing.T, seed uint64, java map[string]func(string, ...s
 	}()
 
 	r.began = time.Now()
+	if upgrade != nil {
+		upgrade.upgradeFollowers(ctx, &r.appRun)
+	}
 	for _, s := range subscribers {
+		t.Log(s)
 		r.command("subscribe", s)
 		r.awaitEvents(ctx, patience, "a subscriber has not started", s.Name+" subscribed")
 	}
@@ -87,5 +111,6 @@ func runSubscribers(t *testing.T, seed uint64, java map[string]func(string, ...s
 		r.awaitEvents(ctx, patience, "a subscriber has stopped", fmt.Sprint("checked ", round))
 		require.False(t, r.ledger.hasEvent("failed"), "a subscriber reports a violation after break %d", round)
 	}
+	r.checkNoDeadLetters(ctx)
 	assert.Empty(t, r.cluster.TakeUnexpectedExits())
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -37,15 +38,17 @@ const (
 )
 
 // TestApplication passes jobs through a random pipeline of STOMP and JMS workers, with small limits, faults
-// and planned leader changes. Duplicates are allowed. The test checks five properties:
+// and planned leader changes. Duplicates are allowed. The test checks six properties:
 //
-//   - Every confirmed job ends in its results, or in a dead letter that the application has caused.
+//   - Every confirmed job ends in its results, or in a dead letter that the application has caused. There is no other dead letter.
+//   - No JMS connection gets an error, after which a pool would close it. The exception is a refused asynchronous send.
 //   - When the faults have ended and the last consumer runs, everything drains without an operator.
 //   - Every repeated delivery to a JMS worker has JMSRedelivered.
 //   - The store and the queues stay within their stated bounds.
 //   - Requesters with temporary reply queues get answers soon after another requester has left, and after a leader change.
 //
-// If BATON_EARLIER is set, the pipeline of an even seed starts on a mixed cluster; see appUpgrade.
+// In all subtests, half of the JMS connections come from a pool, with or without Spring's containers; see jmsFramework.
+// If BATON_EARLIER is set, the pipeline and the subscribers of an even seed start on a mixed cluster; see appUpgrade.
 //
 // The subtest "listeners" then runs JMS listeners whose jobs outlast two or three reconnects, with a fault plan of
 // their own. It checks that every consumer receives again after the last fault, and that every job is done.
@@ -53,35 +56,29 @@ const (
 // The subtest "subscribers" checks what non-durable JMS subscribers miss; see runSubscribers.
 //
 // The test runs consecutive seeds from BATON_SEED, each on new clusters. If BATON_APPLICATION_SECONDS is set,
-// it starts new seeds for that time. A seed determines the plan, but not the timing.
+// it starts new seeds for that time. A seed determines the plan and the Java client, but not the timing.
 func TestApplication(t *testing.T) {
 	batontest.Long(t, "launches a cluster for each seed")
-	java := map[string]func(string, ...string) *exec.Cmd{}
-	for _, profile := range []string{"javax", "jakarta"} {
-		java[profile] = javac(t, filepath.Join("testdata", "application"), profile)
-	}
-
 	seeds := 2
 	if batontest.ExhaustiveEnabled() {
 		seeds = appSeeds
 	}
 	batontest.RunSeeds(t, seeds, "BATON_APPLICATION_SECONDS", func(t *testing.T, seed uint64) {
 		t.Logf("repeat with: BATON_TESTS=all BATON_SEED=%d BATON_APPLICATION_SECONDS=0 go test ./cmd/e2e -run '^TestApplication$'", seed)
+		client := appClients[seed%uint64(len(appClients))]
+		t.Log("JMS client:", client)
+		java := javac(t, filepath.Join("testdata", "application"), client)
 		t.Run("pipeline", func(t *testing.T) {
 			plan := newAppPlan(seed)
 			t.Log(plan)
-			var upgrade *appUpgrade
-			if seed%2 == 0 {
-				upgrade = newAppUpgrade(t)
-			}
-			runApplication(t, plan, java[plan.jmsClient]("Workers"), upgrade)
+			runApplication(t, plan, java("Workers"), newAppUpgrade(t, seed))
 		})
 		t.Run("listeners", func(t *testing.T) {
 			plan := newListenerPlan(seed)
 			t.Log(plan)
-			runListeners(t, plan, java[plan.jmsClient]("Listeners"))
+			runListeners(t, plan, java("Listeners"))
 		})
-		t.Run("subscribers", func(t *testing.T) { runSubscribers(t, seed, java) })
+		t.Run("subscribers", func(t *testing.T) { runSubscribers(t, seed, java("Subscribers"), newAppUpgrade(t, seed)) })
 	})
 }
 
@@ -94,6 +91,9 @@ type appRun struct {
 	began   time.Time
 	jms     io.Writer      // standard input of the Java program
 	tasks   sync.WaitGroup // the STOMP workers and the sampler
+
+	// allowsErrors is true while the leader runs the earlier release, which can send errors that this build omits.
+	allowsErrors atomic.Bool
 
 	// Only the sampler uses these fields until it has exited.
 	storePeak  int64
@@ -126,6 +126,7 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd, upgrade *appUpg
 	defer cancel()
 	r.began = time.Now()
 	if upgrade != nil {
+		r.allowsErrors.Store(true)
 		upgrade.upgradeFollowers(ctx, r)
 		r.began = time.Now()
 	}
@@ -137,6 +138,7 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd, upgrade *appUpg
 	r.startStages(ctx)
 	if upgrade != nil {
 		upgrade.upgradeLeader(ctx, r)
+		r.allowsErrors.Store(false)
 	}
 	r.injectFaults(ctx)
 	r.checkDrain(ctx)
@@ -150,6 +152,9 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd, upgrade *appUpg
 	r.tasks.Wait()
 
 	r.checkBounds()
+	for _, text := range r.ledger.unexpectedDeadLetters() {
+		t.Error(text)
+	}
 	for _, exit := range r.cluster.TakeUnexpectedExits() {
 		// A node exits if its disk fills while it starts.
 		if !strings.Contains(exit, "baton: open data directory") || !strings.Contains(exit, syscall.ENOSPC.Error()) {
@@ -200,6 +205,8 @@ func (r *appRun) startJava(java *exec.Cmd) {
 				r.ledger.receive(worker, text)
 			case "unflagged":
 				r.t.Errorf("%s has received %s again without JMSRedelivered", worker, text)
+			case "error":
+				r.reportConnectionError(worker, text)
 			case "answered":
 				r.ledger.answer(worker)
 			case "event":
@@ -258,8 +265,9 @@ func (r *appRun) runWorker(ctx context.Context, stage int, s appStage, n int) {
 	if s.workers[n].Protocol == "jms" {
 		jobList := strings.ReplaceAll(strings.Trim(fmt.Sprint(jobs), "[]"), " ", ",")
 		_, err := fmt.Fprintf(r.jms,
-			"Name:%s Stage:%d Queue:%s Output:%s InputSize:%d Parts:%d Size:%d RetryEvery:%d RejectEvery:%d Jobs:%s %s\n",
-			name, stage, queue, output, s.inputSize, s.parts, s.size, s.retryEvery, s.rejectEvery, jobList, s.workers[n])
+			"Name:%s Stage:%d Queue:%s Output:%s InputSize:%d Parts:%d Size:%d RetryEvery:%d RejectEvery:%d Refusable:%v Jobs:%s %s\n",
+			name, stage, queue, output, s.inputSize, s.parts, s.size, s.retryEvery, s.rejectEvery,
+			r.plan.mayRefuseAsyncSends(s.workers[n]), jobList, s.workers[n])
 		assert.NoError(r.t, err)
 		return
 	}

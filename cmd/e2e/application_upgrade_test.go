@@ -9,16 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An appUpgrade starts a pipeline on a mixed cluster. The first leader runs the earlier release, and is killed under load.
-// Its successor must flag all that it may have delivered.
+// An appUpgrade starts a run on a mixed cluster. The first leader runs the earlier release, and ends under load.
+// Its successor runs this build, and continues from its delivery marks and its notes about subscribers.
 type appUpgrade struct {
 	link string // the program of the nodes; a symbolic link
 }
 
-// newAppUpgrade returns an upgrade whose link points to BATON_EARLIER. It returns nil if that is not set.
-func newAppUpgrade(t *testing.T) *appUpgrade {
+// newAppUpgrade returns an upgrade whose link points to BATON_EARLIER. It returns nil if that is not set, or if the seed is odd.
+func newAppUpgrade(t *testing.T, seed uint64) *appUpgrade {
 	earlier := os.Getenv("BATON_EARLIER")
-	if earlier == "" {
+	if earlier == "" || seed%2 == 1 {
 		return nil
 	}
 	u := &appUpgrade{link: filepath.Join(t.TempDir(), "baton")}

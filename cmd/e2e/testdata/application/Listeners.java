@@ -7,14 +7,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import javax.jms.Connection;
+import javax.jms.Destination;
 import javax.jms.JMSException;
 import javax.jms.Message;
 import javax.jms.MessageConsumer;
 import javax.jms.MessageProducer;
 import javax.jms.Session;
+import javax.jms.Topic;
 import javax.jms.TransactionRolledBackException;
 import org.apache.activemq.ActiveMQConnection;
-import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.command.ActiveMQQueue;
+import org.apache.activemq.command.ActiveMQTopic;
 import org.apache.activemq.transport.DefaultTransportListener;
 
 /**
@@ -31,7 +35,7 @@ import org.apache.activemq.transport.DefaultTransportListener;
  * </ul>
  *
  * <p>It prints "ready", and then the lines "event CONSUMER subscribed", "event CONSUMER busy",
- * "event reconnected N" and "note NAME TEXT".
+ * "event reconnected N", "error CONNECTION TEXT" and "note NAME TEXT".
  */
 public class Listeners {
     static final String RESULT_QUEUE = "listeners.results";
@@ -57,9 +61,9 @@ public class Listeners {
                     Map<String, String> settings = Workers.parseSettings(words[1]);
                     String name = settings.get("Connection");
                     if (!clients.containsKey(name)) {
-                        clients.put(name, new Client(args[0], name));
+                        clients.put(name, new Client(args[0], name, settings.get("Factory")));
                     }
-                    Consumer consumer = new Consumer(clients.get(name).connection, settings);
+                    Consumer consumer = new Consumer(clients.get(name), settings);
                     consumers.put(consumer.name, consumer);
                     consumer.start();
                 }
@@ -95,21 +99,36 @@ public class Listeners {
     /** One connection, and the state of its transport. */
     static class Client extends DefaultTransportListener {
         final String name;
-        final ActiveMQConnection connection;
+        final Connections connections;
+        final Connection connection;
+        final ActiveMQConnection physical;
         final Session idleSession;
         final AtomicInteger breaks = new AtomicInteger();
         volatile boolean connected = true;
         volatile int recoveredBreaks; // value of breaks when awaitReconnect last saw a connection
         volatile int earlierBreaks; // value of breaks before the current fault
 
-        Client(String uri, String name) throws JMSException {
+        Client(String uri, String name, String factory) throws JMSException {
             this.name = name;
-            connection = (ActiveMQConnection) new ActiveMQConnectionFactory(uri).createConnection();
-            connection.setClientID(name);
-            connection.setExceptionListener(e -> note(name, "exception listener: " + e));
-            connection.start();
-            connection.addTransportListener(this);
-            idleSession = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+            connections = new Connections(uri, name, factory);
+            connection = connections.open(name);
+            physical = connections.physical;
+            physical.addTransportListener(this);
+            idleSession = physical.createSession(false, Session.AUTO_ACKNOWLEDGE);
+        }
+
+        Session createSession(String ack) throws JMSException {
+            return connection.createSession(ack.equals("transacted"), Workers.ACK_MODES.getOrDefault(ack, Session.AUTO_ACKNOWLEDGE));
+        }
+
+        /** Creates a consumer. A null subscription makes it non-durable. */
+        MessageConsumer createConsumer(Session session, Destination from, String subscription, String ack) throws JMSException {
+            physical.setOptimizeAcknowledge(ack.equals("optimized")); // a consumer reads this setting when it is created
+            try {
+                return subscription == null ? session.createConsumer(from) : session.createDurableSubscriber((Topic) from, subscription);
+            } finally {
+                physical.setOptimizeAcknowledge(false);
+            }
         }
 
         @Override
@@ -126,7 +145,7 @@ public class Listeners {
         }
 
         void disconnect() throws Exception {
-            Socket socket = connection.getTransport().narrow(Socket.class);
+            Socket socket = physical.getTransport().narrow(Socket.class);
             if (socket != null) { // null while the client reconnects
                 socket.close();
             }
@@ -154,26 +173,19 @@ public class Listeners {
     static class Consumer {
         final Map<String, String> settings;
         final String name;
-        final Session session;
-        final MessageConsumer consumer;
-        final MessageProducer results;
+        final Client client;
         final CompletableFuture<Void> longJobEnd = new CompletableFuture<>();
         final List<Message> batch = new ArrayList<>();
+        Session session; // null in a container
+        Session sending; // the session of results
+        MessageProducer results;
         boolean defersAcks;
 
-        Consumer(ActiveMQConnection connection, Map<String, String> settings) throws JMSException {
+        Consumer(Client client, Map<String, String> settings) {
+            this.client = client;
             this.settings = settings;
             name = settings.get("Name");
             defersAcks = is("Batch", "true");
-            connection.setOptimizeAcknowledge(is("Ack", "optimized")); // a consumer reads this setting when it is created
-            int mode = Workers.ACK_MODES.getOrDefault(settings.get("Ack"), Session.AUTO_ACKNOWLEDGE);
-            session = connection.createSession(is("Ack", "transacted"), mode);
-            results = session.createProducer(session.createQueue(RESULT_QUEUE));
-            if (is("Durable", "true")) {
-                consumer = session.createDurableSubscriber(session.createTopic(name), name);
-            } else {
-                consumer = session.createConsumer(session.createQueue(name));
-            }
         }
 
         boolean is(String setting, String value) {
@@ -181,15 +193,24 @@ public class Listeners {
         }
 
         void start() throws JMSException {
-            if (is("Listener", "true")) {
-                consumer.setMessageListener(this::handle);
+            String ack = settings.get("Ack");
+            String subscription = is("Durable", "true") ? name : null;
+            Destination from = subscription == null ? new ActiveMQQueue(name) : new ActiveMQTopic(name);
+            if (is("Container", "none")) {
+                session = client.createSession(ack);
+                MessageConsumer consumer = client.createConsumer(session, from, subscription, ack);
+                if (is("Listener", "true")) {
+                    consumer.setMessageListener(this::handle);
+                } else {
+                    new Thread(() -> receive(consumer)).start();
+                }
             } else {
-                new Thread(this::receive).start();
+                client.connections.listen(settings.get("Container"), from, subscription, ack, this::work);
             }
             System.out.println("event " + name + " subscribed");
         }
 
-        void receive() {
+        void receive(MessageConsumer consumer) {
             try {
                 while (true) {
                     handle(consumer.receive());
@@ -199,19 +220,28 @@ public class Listeners {
             }
         }
 
+        /** Does a job and sends its result. */
+        void work(Message job, Session current) throws JMSException {
+            Workers.checkFlag(name, job.getJMSDestination(), job);
+            if (job.propertyExists("long")) {
+                System.out.println("event " + name + " busy");
+                longJobEnd.join();
+                defersAcks = false;
+            } else {
+                Workers.pause(SHORT_JOB_MS);
+            }
+            if (current != sending) { // a container replaces its session after a failure
+                results = current.createProducer(new ActiveMQQueue(RESULT_QUEUE));
+                sending = current;
+            }
+            Message result = current.createMessage();
+            result.setStringProperty("job", job.getStringProperty("job"));
+            results.send(result);
+        }
+
         void handle(Message job) {
             try {
-                Workers.checkFlag(name, job.getJMSDestination(), job);
-                if (job.propertyExists("long")) {
-                    System.out.println("event " + name + " busy");
-                    longJobEnd.join();
-                    defersAcks = false;
-                } else {
-                    Workers.pause(SHORT_JOB_MS);
-                }
-                Message result = session.createMessage();
-                result.setStringProperty("job", job.getStringProperty("job"));
-                results.send(result);
+                work(job, session);
                 batch.add(job);
                 if (!defersAcks) {
                     endBatch();

@@ -6,19 +6,18 @@ import javax.jms.MessageConsumer;
 import javax.jms.MessageProducer;
 import javax.jms.Session;
 import javax.jms.TemporaryQueue;
-import org.apache.activemq.ActiveMQConnection;
-import org.apache.activemq.ActiveMQConnectionFactory;
 import org.apache.activemq.command.ActiveMQQueue;
 
 /**
  * The responder or a JMS requester of TestApplication. Workers starts one for each line "reply NAME
- * QUEUE TRANSACTED ADVISORIES TIMEOUT_MS"; see appReplyPlan in application_reply_test.go. A requester
- * prints "answered NAME" for each answer.
+ * QUEUE TRANSACTED ADVISORIES TIMEOUT_MS FACTORY CONTAINER"; see appReplyPlan in application_reply_test.go.
+ * A requester prints "answered NAME" for each answer.
  */
 class ReplyClient implements Runnable {
     static final int WORK_MS = 20;
 
-    final ActiveMQConnectionFactory factory;
+    final Connections connections;
+    final String container;
     final String name;
     final Destination requests;
     final boolean transacted;
@@ -26,21 +25,23 @@ class ReplyClient implements Runnable {
 
     ReplyClient(String uri, String line) {
         String[] words = line.split(" ");
-        factory = new ActiveMQConnectionFactory(uri);
         name = words[1];
+        connections = new Connections(uri, name, words[6]);
+        container = words[7];
         requests = new ActiveMQQueue(words[2]);
         transacted = Boolean.parseBoolean(words[3]);
-        factory.setWatchTopicAdvisories(Boolean.parseBoolean(words[4]));
+        connections.settings.setWatchTopicAdvisories(Boolean.parseBoolean(words[4]));
         timeoutMillis = Integer.parseInt(words[5]);
     }
 
     @Override
     public void run() {
         try {
-            Connection connection = factory.createConnection();
-            Workers.checkAfterReconnect((ActiveMQConnection) connection);
-            connection.start();
-            if (name.equals("responder")) {
+            Connection connection = connections.open(null);
+            Workers.checkAfterReconnect(connections.physical);
+            if (!container.equals("none")) {
+                connections.listen(container, requests, null, transacted ? "transacted" : "client", ReplyClient::answer);
+            } else if (name.equals("responder")) {
                 respond(connection.createSession(transacted, Session.CLIENT_ACKNOWLEDGE));
             } else {
                 sendRequests(connection.createSession(false, Session.AUTO_ACKNOWLEDGE));
@@ -50,16 +51,24 @@ class ReplyClient implements Runnable {
         }
     }
 
-    void respond(Session session) throws JMSException {
+    static void answer(Message request, Session session) throws JMSException {
+        Workers.pause(WORK_MS);
+        Message reply = session.createMessage();
+        reply.setJMSCorrelationID(request.getJMSCorrelationID());
         MessageProducer producer = session.createProducer(null);
+        try {
+            producer.send(request.getJMSReplyTo(), reply);
+        } finally {
+            producer.close();
+        }
+    }
+
+    void respond(Session session) throws JMSException {
         MessageConsumer consumer = session.createConsumer(requests);
         while (true) {
             Message request = consumer.receive();
-            Workers.pause(WORK_MS);
-            Message reply = session.createMessage();
-            reply.setJMSCorrelationID(request.getJMSCorrelationID());
             try {
-                producer.send(request.getJMSReplyTo(), reply);
+                answer(request, session);
                 if (transacted) {
                     session.commit();
                 } else {

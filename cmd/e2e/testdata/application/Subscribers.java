@@ -8,10 +8,12 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import javax.jms.Destination;
 import javax.jms.JMSException;
 import javax.jms.Message;
 import javax.jms.MessageProducer;
 import javax.jms.Session;
+import org.apache.activemq.command.ActiveMQTopic;
 
 /**
  * The non-durable subscribers of TestApplication, and their publisher: java Subscribers URI.
@@ -29,13 +31,12 @@ import javax.jms.Session;
 public class Subscribers {
     static final int PUBLISH_MS = 20;
     static final int SLOW_MS = 100;
-    static final int LEAD_MS = 2500; // time from the start of a round to its break
+    static final int LEAD_MS = 1500; // time from the start of a round to its break
     static final int QUIET_MESSAGES = 25;
     static final int BATCH = 10;
-    static final long EXCEPTED_NS = 1_000_000_000; // a leader change can cost the last second
 
     /** A confirmed message. The value of leader is the number of the publisher's breaks before the send. */
-    record Sent(int number, String topic, int leader, long confirmedAt) {}
+    record Sent(int number, String topic, int leader) {}
 
     static final List<Sent> sent = new CopyOnWriteArrayList<>();
     static Listeners.Client publisher;
@@ -43,7 +44,6 @@ public class Subscribers {
     static MessageProducer producer;
     static int lastNumber;
     static volatile boolean publishing;
-    static volatile long breakAt;
 
     public static void main(String[] args) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
@@ -52,7 +52,7 @@ public class Subscribers {
         });
         Map<String, Listeners.Client> clients = new HashMap<>();
         List<Subscriber> subscribers = new CopyOnWriteArrayList<>();
-        publisher = new Listeners.Client(args[0], "publisher");
+        publisher = new Listeners.Client(args[0], "publisher", "bare");
         session = publisher.connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
         producer = session.createProducer(null);
         Thread round = null;
@@ -67,8 +67,7 @@ public class Subscribers {
                     Map<String, String> settings = Workers.parseSettings(words[1]);
                     String name = settings.get("Connection");
                     if (!clients.containsKey(name)) {
-                        clients.put(name, new Listeners.Client(args[0], name));
-                        clients.get(name).connection.setExceptionListener(e -> subscribers.forEach(s -> s.countError(e)));
+                        clients.put(name, new Listeners.Client(args[0], name, settings.get("Factory")));
                     }
                     subscribers.add(new Subscriber(clients.get(name), settings));
                 }
@@ -104,13 +103,13 @@ public class Subscribers {
         for (int i = 0; i < QUIET_MESSAGES; i++) {
             send("quiet");
         }
-        breakAt = 0;
+        boolean isBehind = false;
         long began = System.nanoTime();
         while (publishing) {
             send("busy");
             Workers.pause(PUBLISH_MS);
-            if (breakAt == 0 && System.nanoTime() - began > LEAD_MS * 1_000_000L) {
-                breakAt = System.nanoTime();
+            if (!isBehind && System.nanoTime() - began > LEAD_MS * 1_000_000L) {
+                isBehind = true;
                 System.out.println("event published " + round);
             }
         }
@@ -122,7 +121,7 @@ public class Subscribers {
             Message m = session.createMessage();
             m.setIntProperty("number", ++lastNumber);
             producer.send(session.createTopic(topic), m);
-            sent.add(new Sent(lastNumber, topic, leader, System.nanoTime()));
+            sent.add(new Sent(lastNumber, topic, leader));
             return lastNumber;
         } catch (JMSException e) {
             Listeners.note("publisher", e);
@@ -155,40 +154,40 @@ public class Subscribers {
         final String topic;
         final String ack;
         final boolean slow;
-        final Session session;
         final Set<Integer> received = ConcurrentHashMap.newKeySet();
-        final AtomicInteger errors = new AtomicInteger();
         final AtomicInteger unmarkedRepeats = new AtomicInteger();
         final List<Message> batch = new ArrayList<>();
+        Session session; // null in a container
 
         Subscriber(Listeners.Client client, Map<String, String> settings) throws JMSException {
             name = settings.get("Name");
             topic = settings.get("Topic");
             ack = settings.get("Ack");
             slow = settings.get("Slow").equals("true");
-            client.connection.setOptimizeAcknowledge(ack.equals("optimized"));
-            int mode = Workers.ACK_MODES.getOrDefault(ack, Session.AUTO_ACKNOWLEDGE);
-            session = client.connection.createSession(ack.equals("transacted"), mode);
-            // An error names the topics, so the second one identifies the subscriber.
-            session.createConsumer(session.createTopic(topic + "," + name)).setMessageListener(this::handle);
+            Destination from = new ActiveMQTopic(topic);
+            String container = settings.get("Container");
+            if (container.equals("none")) {
+                session = client.createSession(ack);
+                client.createConsumer(session, from, null, ack).setMessageListener(this::handle);
+            } else {
+                client.connections.listen(container, from, null, ack, (m, _) -> work(m));
+            }
             System.out.println("event " + name + " subscribed");
         }
 
-        void countError(JMSException e) {
-            if (e.getMessage().contains(name + " may have missed messages")) {
-                errors.incrementAndGet();
+        void work(Message m) throws JMSException {
+            if (!received.add(m.getIntProperty("number")) && !m.getJMSRedelivered()) {
+                unmarkedRepeats.incrementAndGet();
+            }
+            if (slow && publishing) {
+                Workers.pause(SLOW_MS);
             }
         }
 
         /** Acknowledges each message if the subscriber is slow, and otherwise whole batches. */
         void handle(Message m) {
             try {
-                if (!received.add(m.getIntProperty("number")) && !m.getJMSRedelivered()) {
-                    unmarkedRepeats.incrementAndGet();
-                }
-                if (slow && publishing) {
-                    Workers.pause(SLOW_MS);
-                }
+                work(m);
                 batch.add(m);
                 if (slow || batch.size() == BATCH) {
                     endBatch();
@@ -215,21 +214,16 @@ public class Subscribers {
         /** Returns the violations of the manual's rules since the last call. */
         List<String> findProblems(int firstLeader, boolean hasNewLeader) {
             List<Sent> missed = sent.stream().filter(m -> m.topic.equals(topic) && !received.contains(m.number)).toList();
-            int errorCount = errors.getAndSet(0);
             int repeats = unmarkedRepeats.getAndSet(0);
-            boolean delaysAcks = !slow || ack.equals("dups-ok");
             List<String> problems = new ArrayList<>();
-            if (!hasNewLeader && (!missed.isEmpty() || errorCount > 0 || repeats > 0)) {
-                problems.add(missed.size() + " missed, " + errorCount + " errors, " + repeats + " unmarked repeats after a reconnect");
+            if (!hasNewLeader && (!missed.isEmpty() || repeats > 0)) {
+                problems.add(missed.size() + " missed and " + repeats + " unmarked repeats after a reconnect");
             }
             if (missed.stream().anyMatch(m -> m.leader > firstLeader && m.leader == publisher.breaks.get())) {
                 problems.add("missed a message of the new leader");
             }
-            if (errorCount == 0 && !delaysAcks && missed.stream().anyMatch(m -> breakAt - m.confirmedAt > EXCEPTED_NS)) {
-                problems.add("missed " + missed.size() + " messages without an error");
-            }
-            if (topic.equals("quiet") && (!missed.isEmpty() || errorCount > 0)) {
-                problems.add(missed.size() + " missed and " + errorCount + " errors on a quiet topic");
+            if (topic.equals("quiet") && !missed.isEmpty()) {
+                problems.add(missed.size() + " missed on a quiet topic");
             }
             return problems;
         }

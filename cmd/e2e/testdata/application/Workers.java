@@ -15,7 +15,9 @@ import javax.jms.Destination;
 import javax.jms.JMSException;
 import javax.jms.Message;
 import javax.jms.MessageConsumer;
+import javax.jms.MessageListener;
 import javax.jms.MessageProducer;
+import javax.jms.ResourceAllocationException;
 import javax.jms.Session;
 import javax.jms.TransactionRolledBackException;
 import org.apache.activemq.ActiveMQConnection;
@@ -25,6 +27,8 @@ import org.apache.activemq.command.ActiveMQQueue;
 import org.apache.activemq.command.ActiveMQTopic;
 import org.apache.activemq.command.KeepAliveInfo;
 import org.apache.activemq.transport.DefaultTransportListener;
+import org.springframework.jms.JmsException;
+import org.springframework.jms.listener.AbstractMessageListenerContainer;
 
 /**
  * The JMS workers of TestApplication: java Workers URI. Each line of standard input starts one
@@ -32,7 +36,7 @@ import org.apache.activemq.transport.DefaultTransportListener;
  * describe. The program ends with its input.
  *
  * <p>It prints "ready", and then the lines "confirmed WORKER PATH", "received WORKER PATH",
- * "unflagged WORKER PATH" and "note WORKER TEXT".
+ * "unflagged WORKER PATH", "error WORKER TEXT" and "note WORKER TEXT".
  */
 public class Workers {
     static final int RETRY_PAUSE_MS = 20;
@@ -68,12 +72,12 @@ public class Workers {
         Runtime.getRuntime().halt(0);
     }
 
-    /** Thrown by a listener in an automatic acknowledgement mode, so that the client redelivers the job. */
+    /** Thrown by a listener in a container or an automatic acknowledgement mode, so that the client redelivers the job. */
     static class Rejection extends RuntimeException {}
 
     static class Worker implements Runnable {
         final Map<String, String> settings;
-        final ActiveMQConnectionFactory factory;
+        final String uri;
         final int stage;
         final Destination queue;
         final Destination output;
@@ -83,17 +87,20 @@ public class Workers {
         int sends;
         int nextJob; // index of a producer's first unconfirmed job
 
-        ActiveMQConnection connection;
+        Connections connections;
         Session session;
         MessageProducer producer;
 
         Worker(String uri, String line) {
+            this.uri = uri;
             settings = parseSettings(line);
             stage = number("Stage");
             queue = new ActiveMQQueue(settings.get("Queue"));
             output = parseDestination(settings.get("Output"));
             jobs = settings.get("Jobs").split(",");
-            factory = new ActiveMQConnectionFactory(uri);
+        }
+
+        void configure(ActiveMQConnectionFactory factory) {
             factory.setUseAsyncSend(is("Confirm", "none") && !has("NonPersistent"));
             // Sends in a transaction are asynchronous by default.
             factory.setAlwaysSyncSend(is("Confirm", "wait"));
@@ -119,7 +126,7 @@ public class Workers {
         }
 
         boolean acknowledgesAutomatically() {
-            return is("Ack", "auto") || is("Ack", "dups-ok") || is("Ack", "optimized");
+            return !is("Container", "none") || is("Ack", "auto") || is("Ack", "dups-ok") || is("Ack", "optimized");
         }
 
         void print(String kind, Object text) {
@@ -132,7 +139,7 @@ public class Workers {
             while (stage > 0 || nextJob < jobs.length) {
                 try {
                     runConnection();
-                } catch (JMSException e) {
+                } catch (JMSException | JmsException e) {
                     print("note", "opens a new connection after " + e);
                     pause(RETRY_PAUSE_MS);
                 }
@@ -140,32 +147,37 @@ public class Workers {
         }
 
         void runConnection() throws JMSException {
-            connection = (ActiveMQConnection) factory.createConnection();
-            checkAfterReconnect(connection);
-            try {
-                openSessions();
+            connections = new Connections(uri, settings.get("Name"), settings.get("Factory"));
+            configure(connections.settings);
+            connections.isExpected = error -> has("Refusable") && error instanceof ResourceAllocationException;
+            try (Connections _ = connections) {
+                Connection connection = connections.open(has("ClientID") ? settings.get("Name") : null);
+                checkAfterReconnect(connections.physical);
+                openSessions(connection);
                 if (stage == 0) {
                     produce();
+                } else if (has("Listener")) {
+                    listen();
                 } else {
                     consume();
                 }
-            } finally {
-                connection.close();
             }
         }
 
-        void openSessions() throws JMSException {
+        void openSessions(Connection connection) throws JMSException {
             batch.clear();
-            if (has("ClientID")) {
-                connection.setClientID(settings.get("Name"));
-            }
-            connection.setExceptionListener(e -> print("note", "exception listener: " + e));
             int mode = ACK_MODES.getOrDefault(settings.get("Ack"), Session.AUTO_ACKNOWLEDGE);
             session = connection.createSession(has("Transaction"), mode);
-            Session sending = is("SendOn", "same") ? session : connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+            openProducer(is("SendOn", "same") ? session : connection.createSession(false, Session.AUTO_ACKNOWLEDGE));
+        }
+
+        void openProducer(Session sending) throws JMSException {
             producer = sending.createProducer(null);
             producer.setDeliveryMode(has("NonPersistent") ? DeliveryMode.NON_PERSISTENT : DeliveryMode.PERSISTENT);
-            connection.start();
+        }
+
+        boolean hasLostConnection() {
+            return connections.physical.isTransportFailed() || connections.physical.isClosed();
         }
 
         void produce() throws JMSException {
@@ -179,10 +191,6 @@ public class Workers {
         /** Returns when the worker needs a new connection. */
         void consume() throws JMSException {
             MessageConsumer consumer = session.createConsumer(queue);
-            if (has("Listener")) {
-                listen(consumer);
-                return;
-            }
             while (true) {
                 Message job = consumer.receive(IDLE_MS);
                 if (job == null) {
@@ -202,21 +210,41 @@ public class Workers {
          * any broker: if the connection fails during a reconnect while the listener is busy, the client subscribes
          * with a prefetch of 0 and never raises it.
          */
-        void listen(MessageConsumer consumer) throws JMSException {
+        void listen() throws JMSException {
             AtomicInteger interruptions = new AtomicInteger(); // since the last job began
-            connection.addTransportListener(new DefaultTransportListener() {
+            connections.physical.addTransportListener(new DefaultTransportListener() {
                 @Override
                 public void transportInterupted() {
                     interruptions.incrementAndGet();
                 }
             });
-            consumer.setMessageListener(job -> {
+            MessageListener listener = job -> {
                 interruptions.set(0);
                 onMessage(job);
-            });
-            while (!connection.isTransportFailed() && interruptions.get() < 2) {
+            };
+            AbstractMessageListenerContainer container = null;
+            if (is("Container", "none")) {
+                session.createConsumer(queue).setMessageListener(listener);
+            } else {
+                container = startContainer(listener);
+            }
+            while (!hasLostConnection() && interruptions.get() < 2) {
                 pause(IDLE_MS);
             }
+            if (container != null) {
+                container.shutdown();
+            }
+        }
+
+        AbstractMessageListenerContainer startContainer(MessageListener listener) {
+            String ack = has("Transaction") ? "transacted" : settings.get("Ack");
+            return connections.listen(settings.get("Container"), queue, null, ack, (job, current) -> {
+                if (current != session && is("SendOn", "same")) { // the container replaces its session after a failure
+                    openProducer(current);
+                }
+                session = current;
+                listener.onMessage(job);
+            });
         }
 
         void onMessage(Message job) {
@@ -267,10 +295,10 @@ public class Workers {
 
         /** Makes the client redeliver the job. The client dead-letters it after six redeliveries. */
         void reject() throws JMSException {
-            if (has("Transaction")) {
-                session.rollback();
-            } else if (acknowledgesAutomatically()) {
+            if (acknowledgesAutomatically()) {
                 throw new Rejection();
+            } else if (has("Transaction")) {
+                session.rollback();
             } else {
                 session.recover();
             }
@@ -304,7 +332,7 @@ public class Workers {
                     return;
                 } catch (JMSException e) {
                     boolean isInTransaction = has("Transaction") && is("SendOn", "same");
-                    if (isInTransaction || connection.isTransportFailed() || connection.isClosed()) {
+                    if (isInTransaction || hasLostConnection()) {
                         throw e;
                     }
                     print("note", "repeats a send after " + e);
@@ -314,9 +342,11 @@ public class Workers {
         }
 
         void sendOnNewConnection(Destination to, Message message) throws JMSException {
-            Connection own = factory.createConnection();
+            Connection own = connections.factory.createConnection();
             try {
-                own.createSession(false, Session.AUTO_ACKNOWLEDGE).createProducer(to).send(message);
+                Session sending = own.createSession(false, Session.AUTO_ACKNOWLEDGE);
+                sending.createProducer(to).send(message);
+                sending.close(); // returns it to a pool
             } finally {
                 own.close();
             }
