@@ -141,6 +141,13 @@ func (c listenerConsumer) waitsForBusyListeners() bool {
 	return c.Ack == "transacted" && strings.HasPrefix(c.Connection, "shared")
 }
 
+// needsFlag reports whether each repeated delivery to the named consumer must have JMSRedelivered. With "like: activemq", that
+// applies only to the automatic modes. Their client would hide the repeat, if the broker did not bypass its duplicate check.
+func (p *listenerPlan) needsFlag(consumer string) bool {
+	i := slices.IndexFunc(p.consumers, func(c listenerConsumer) bool { return c.Name == consumer })
+	return !p.likeActiveMQ || slices.Contains([]string{"auto", "dups-ok", "optimized"}, p.consumers[i].Ack)
+}
+
 // job returns the ID of job n of a round.
 func (c listenerConsumer) job(round, n int) string { return fmt.Sprintf("%s/%d.%d", c.Name, round, n) }
 
@@ -152,7 +159,7 @@ type listenerRun struct {
 
 // runListeners runs one plan and checks it. The command runs the JMS consumers.
 func runListeners(t *testing.T, plan *listenerPlan, java *exec.Cmd) {
-	r := &listenerRun{appRun: appRun{t: t, ledger: newAppLedger(nil)}, plan: plan}
+	r := &listenerRun{appRun: appRun{t: t, ledger: newAppLedger(nil), needsFlag: plan.needsFlag}, plan: plan}
 	r.cluster = launch(t, func(cfg *cluster.Config) {
 		cfg.DataDir = memoryDir(t)
 		if plan.likeActiveMQ {

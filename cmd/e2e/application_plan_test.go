@@ -56,13 +56,14 @@ var appPatterns = [...]appPattern{"none", appShrinkingTransaction, appLateAck, a
 // The header "job" holds the path of a message. The path starts with the job's number, and each stage
 // appends the number of the part. For example, stage 2 receives "17.0" and sends "17.0.0" and "17.0.1".
 type appPlan struct {
-	pattern       appPattern
-	likeActiveMQ  bool
-	shortOfMemory bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
-	wait          string // value of the policy limits.wait; "" selects the default
-	stages        []appStage
-	faults        []fault.Fault
-	replies       appReplyPlan
+	pattern            appPattern
+	likeActiveMQ       bool
+	flagsAfterFailover bool   // value of the policy redelivered-after-failover
+	shortOfMemory      bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
+	wait               string // value of the policy limits.wait; "" selects the default
+	stages             []appStage
+	faults             []fault.Fault
+	replies            appReplyPlan
 }
 
 // An appStage is one step of the pipeline. All its workers treat a job in the same way.
@@ -128,11 +129,12 @@ func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(
 func newAppPlan(seed uint64) *appPlan {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &appPlan{
-		pattern:       appPatterns[seed%uint64(len(appPatterns))],
-		likeActiveMQ:  seed%2 == 0,
-		shortOfMemory: seed%4 == 1 || seed%4 == 2,
-		wait:          oneOf(rng, "", "", "500ms", "unlimited"),
-		faults:        planAppFaults(rng),
+		pattern:            appPatterns[seed%uint64(len(appPatterns))],
+		likeActiveMQ:       seed%2 == 0,
+		flagsAfterFailover: seed%4 != 0, // the earlier release refuses the key, so the seeds of appUpgrade keep the default
+		shortOfMemory:      seed%4 == 1 || seed%4 == 2,
+		wait:               oneOf(rng, "", "", "500ms", "unlimited"),
+		faults:             planAppFaults(rng),
 	}
 	p.addProducers(rng)
 	for range 1 + rng.IntN(3) {
@@ -500,7 +502,11 @@ func (p *appPlan) policies() string {
 	}
 	fmt.Fprintf(&b, "store-limit: %d\ndestinations:\n", appStoreLimit)
 	var declared []string // consumer groups that must collect messages before their workers start
-	const common = "redelivery: {delay: 10ms}, dead-letter: {non-persistent: true}"
+	var flag string
+	if p.likeActiveMQ && p.flagsAfterFailover {
+		flag = ", redelivered-after-failover: true"
+	}
+	common := "redelivery: {delay: 10ms}, dead-letter: {non-persistent: true}" + flag
 	for i := 1; i < len(p.stages); i++ {
 		limits := fmt.Sprintf("messages: %d, bytes: %d", p.stages[i].limitMessages, p.stages[i].limitBytes)
 		if p.wait != "" {
@@ -508,6 +514,7 @@ func (p *appPlan) policies() string {
 		}
 		fmt.Fprintf(&b, "  - {match: /queue/%s, %s, limits: {%s}}\n", p.queue(i), common, limits)
 		if p.stages[i].subscriber != nil {
+			fmt.Fprintf(&b, "  - {match: /queue/%s%s}\n", appCopyQueue(i), flag)
 			declared = append(declared, "/queue/"+p.queue(i), "/queue/"+appCopyQueue(i))
 		}
 	}

@@ -43,12 +43,12 @@ const (
 //   - Every confirmed job ends in its results, or in a dead letter that the application has caused. There is no other dead letter.
 //   - No JMS connection gets an error, after which a pool would close it. The exception is a refused asynchronous send.
 //   - When the faults have ended and the last consumer runs, everything drains without an operator.
-//   - Every repeated delivery to a JMS worker has JMSRedelivered.
+//   - Every repeated delivery to a JMS worker has JMSRedelivered, unless the policy omits that flag after a failover.
 //   - The store and the queues stay within their stated bounds.
 //   - Requesters with temporary reply queues get answers soon after another requester has left, and after a leader change.
 //
 // In all subtests, half of the JMS connections come from a pool, with or without Spring's containers; see jmsFramework.
-// If BATON_EARLIER is set, the pipeline and the subscribers of an even seed start on a mixed cluster; see appUpgrade.
+// If BATON_EARLIER is set, the pipeline and the subscribers of half of the seeds start on a mixed cluster; see appUpgrade.
 //
 // The subtest "listeners" then runs JMS listeners whose jobs outlast two or three reconnects, with a fault plan of
 // their own. It checks that every consumer receives again after the last fault, and that every job is done.
@@ -92,6 +92,8 @@ type appRun struct {
 	jms     io.Writer      // standard input of the Java program
 	tasks   sync.WaitGroup // the STOMP workers and the sampler
 
+	// needsFlag reports whether each repeated delivery to a JMS consumer must have JMSRedelivered.
+	needsFlag func(consumer string) bool
 	// allowsErrors is true while the leader runs the earlier release, which can send errors that this build omits.
 	allowsErrors atomic.Bool
 
@@ -110,6 +112,7 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd, upgrade *appUpg
 		plan:       plan,
 		ledger:     newAppLedger(plan),
 		queuePeaks: map[string]appQueueSize{},
+		needsFlag:  func(string) bool { return plan.flagsAfterFailover },
 	}
 	r.cluster = launch(t, func(cfg *cluster.Config) {
 		cfg.DataDir = memoryDir(t)
@@ -204,7 +207,9 @@ func (r *appRun) startJava(java *exec.Cmd) {
 			case "received":
 				r.ledger.receive(worker, text)
 			case "unflagged":
-				r.t.Errorf("%s has received %s again without JMSRedelivered", worker, text)
+				if r.needsFlag(worker) {
+					r.t.Errorf("%s has received %s again without JMSRedelivered", worker, text)
+				}
 			case "error":
 				r.reportConnectionError(worker, text)
 			case "answered":

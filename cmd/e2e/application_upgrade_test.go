@@ -15,10 +15,11 @@ type appUpgrade struct {
 	link string // the program of the nodes; a symbolic link
 }
 
-// newAppUpgrade returns an upgrade whose link points to BATON_EARLIER. It returns nil if that is not set, or if the seed is odd.
+// newAppUpgrade returns an upgrade whose link points to BATON_EARLIER. It returns nil if that is not set.
+// It also returns nil for half of the seeds of each mode of the broker.
 func newAppUpgrade(t *testing.T, seed uint64) *appUpgrade {
 	earlier := os.Getenv("BATON_EARLIER")
-	if earlier == "" || seed%2 == 1 {
+	if earlier == "" || seed%4 >= 2 {
 		return nil
 	}
 	u := &appUpgrade{link: filepath.Join(t.TempDir(), "baton")}
