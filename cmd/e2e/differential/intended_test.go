@@ -27,8 +27,10 @@ var intended = map[string]func(d difference) bool{
 			(hasOwnPrefix || name == "originalExpiration" || name == "dlqDeliveryFailureCause")
 	},
 	"stomp-redelivered-message-id": func(d difference) bool {
+		// ActiveMQ can omit the header; see "missing-redelivered-flag".
+		isRedelivery := d.message["redelivered"] == "true" || d.wasReceived(labelOf(d.message))
 		return d.is("message-id") && d.baton == "<generated>" && d.subscription().args["ack"] == "client" &&
-			d.subscription().protocol == overSTOMP && d.message["redelivered"] == "true"
+			d.subscription().protocol == overSTOMP && isRedelivery
 	},
 	"jms-broker-properties": func(d difference) bool { return d.is("broker-in-time") },
 	"map-and-stream-as-json": func(d difference) bool {
