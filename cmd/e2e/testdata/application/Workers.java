@@ -1,6 +1,7 @@
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.io.InterruptedIOException;
 import java.util.ArrayList;
 import java.util.Enumeration;
 import java.util.HashMap;
@@ -232,6 +233,8 @@ public class Workers {
                 pause(IDLE_MS);
             }
             if (container != null) {
+                // The shutdown interrupts a listener whose send waits. The client then fails its own connection.
+                connections.isExpected = connections.isExpected.or(error -> error instanceof InterruptedIOException);
                 container.shutdown();
             }
         }
