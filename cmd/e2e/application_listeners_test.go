@@ -36,7 +36,6 @@ var listenerAckModes = []string{"auto", "dups-ok", "optimized", "client", "indiv
 // The last round has no break.
 type listenerPlan struct {
 	likeActiveMQ bool
-	jmsClient    string // Maven profile of the JMS client
 	breaks       []string
 	consumers    []listenerConsumer
 	// limitsPrefetch gives the policy jms-prefetch to the queues of the modes "auto" and "optimized".
@@ -48,6 +47,8 @@ type listenerPlan struct {
 type listenerConsumer struct {
 	Name       string // also the name of the destination
 	Connection string
+	Factory    jmsFactory
+	Container  jmsContainer
 	Ack        string
 	Durable    bool // the consumer is a durable subscriber of a topic, and does not read a queue
 	Listener   bool // the consumer uses a MessageListener instead of receive
@@ -65,10 +66,7 @@ type listenerConsumer struct {
 // connection, a busy listener on a shared connection, and a consumer of short jobs on a shared connection.
 func newListenerPlan(seed uint64) *listenerPlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	p := &listenerPlan{
-		likeActiveMQ: rng.IntN(2) == 0,
-		jmsClient:    []string{"javax", "jakarta"}[seed%2],
-	}
+	p := &listenerPlan{likeActiveMQ: rng.IntN(2) == 0}
 	for range 2 + rng.IntN(2) {
 		p.breaks = append(p.breaks, oneOf(rng, "kill", "stop", "transfer", listenerDisconnect))
 	}
@@ -82,6 +80,17 @@ func newListenerPlan(seed uint64) *listenerPlan {
 		p.addConsumer(rng, fmt.Sprintf("shared%d", shortOrder[i]%sharedConnections), ack, false)
 	}
 	p.limitsPrefetch = rng.IntN(2) == 0
+
+	framework := newJMSFramework(seed)
+	for i := range p.consumers {
+		c := &p.consumers[i]
+		c.Factory = framework.factory(c.Connection)
+		c.Container = framework.container(c.Connection, c.Ack)
+		if c.Container != noContainer {
+			c.Listener = true
+			c.Batch = false
+		}
+	}
 	return p
 }
 
@@ -111,7 +120,7 @@ func (p *listenerPlan) addConsumer(rng *rand.Rand, connection, ack string, busy 
 // String returns the settings, the breaks and the consumers, on several lines.
 func (p *listenerPlan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "like ActiveMQ: %v\nJMS client: %s\nbreaks: %v\n", p.likeActiveMQ, p.jmsClient, p.breaks)
+	fmt.Fprintf(&b, "like ActiveMQ: %v\nbreaks: %v\n", p.likeActiveMQ, p.breaks)
 	fmt.Fprintf(&b, "limits the prefetch: %v\n", p.limitsPrefetch)
 	for _, c := range p.consumers {
 		fmt.Fprintf(&b, "  %s\n", c)
@@ -132,6 +141,13 @@ func (c listenerConsumer) waitsForBusyListeners() bool {
 	return c.Ack == "transacted" && strings.HasPrefix(c.Connection, "shared")
 }
 
+// needsFlag reports whether each repeated delivery to the named consumer must have JMSRedelivered. With "like: activemq", that
+// applies only to the automatic modes. Their client would hide the repeat, if the broker did not bypass its duplicate check.
+func (p *listenerPlan) needsFlag(consumer string) bool {
+	i := slices.IndexFunc(p.consumers, func(c listenerConsumer) bool { return c.Name == consumer })
+	return !p.likeActiveMQ || slices.Contains([]string{"auto", "dups-ok", "optimized"}, p.consumers[i].Ack)
+}
+
 // job returns the ID of job n of a round.
 func (c listenerConsumer) job(round, n int) string { return fmt.Sprintf("%s/%d.%d", c.Name, round, n) }
 
@@ -143,7 +159,7 @@ type listenerRun struct {
 
 // runListeners runs one plan and checks it. The command runs the JMS consumers.
 func runListeners(t *testing.T, plan *listenerPlan, java *exec.Cmd) {
-	r := &listenerRun{appRun: appRun{t: t, ledger: newAppLedger(nil)}, plan: plan}
+	r := &listenerRun{appRun: appRun{t: t, ledger: newAppLedger(nil), needsFlag: plan.needsFlag}, plan: plan}
 	r.cluster = launch(t, func(cfg *cluster.Config) {
 		cfg.DataDir = memoryDir(t)
 		if plan.likeActiveMQ {
@@ -181,6 +197,7 @@ func runListeners(t *testing.T, plan *listenerPlan, java *exec.Cmd) {
 		r.breakConnections(ctx, round)
 	}
 	r.checkJobs(ctx)
+	r.checkNoDeadLetters(ctx)
 	assert.Empty(t, r.cluster.TakeUnexpectedExits())
 }
 
@@ -299,6 +316,9 @@ func (r *listenerRun) awaitEvents(ctx context.Context, limit time.Duration, prob
 	r.t.Helper()
 	var waited time.Duration
 	for len(events) > 0 {
+		if r.t.Failed() {
+			r.t.FailNow() // the events of a closed connection never occur
+		}
 		if waited > limit {
 			r.t.Fatalf("%s: no progress for %v, and %d events are missing:\n%s", problem, limit, len(events), strings.Join(events, ", "))
 		}

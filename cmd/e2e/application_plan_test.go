@@ -56,14 +56,14 @@ var appPatterns = [...]appPattern{"none", appShrinkingTransaction, appLateAck, a
 // The header "job" holds the path of a message. The path starts with the job's number, and each stage
 // appends the number of the part. For example, stage 2 receives "17.0" and sends "17.0.0" and "17.0.1".
 type appPlan struct {
-	pattern       appPattern
-	likeActiveMQ  bool
-	shortOfMemory bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
-	wait          string // value of the policy limits.wait; "" selects the default
-	jmsClient     string // Maven profile of the JMS client
-	stages        []appStage
-	faults        []fault.Fault
-	replies       appReplyPlan
+	pattern            appPattern
+	likeActiveMQ       bool
+	flagsAfterFailover bool   // value of the policy redelivered-after-failover
+	shortOfMemory      bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
+	wait               string // value of the policy limits.wait; "" selects the default
+	stages             []appStage
+	faults             []fault.Fault
+	replies            appReplyPlan
 }
 
 // An appStage is one step of the pipeline. All its workers treat a job in the same way.
@@ -102,8 +102,9 @@ type appHabits struct {
 	// NonPersistent makes a JMS worker send non-persistent messages, which are asynchronous by default.
 	NonPersistent bool
 	// SendOn is "same" for the consumer's session, "session" for another JMS session, and "connection"
-	// for a new connection for each send. Opening a JMS connection is slow, so a JMS worker then sends three
-	// of four messages on another session. With "session", a STOMP worker sends outside its transaction.
+	// for a new connection for each send, which a pool takes from its one connection. Opening a JMS connection is slow, so a JMS
+	// worker then sends three of four messages on another session.
+	// With "session", a STOMP worker sends outside its transaction.
 	SendOn string
 	// Headers is "new", "copied" for a copy of all received headers, or "dedup" for new headers with a
 	// deduplication ID.
@@ -115,8 +116,10 @@ type appHabits struct {
 	// started jobs and then restarts. A JMS handler finishes its started job.
 	Outlives     string
 	ClientID     bool
-	RestartAfter int // the worker closes its connection once, after this number of jobs; 0 means never
-	PauseMS      int // processing time of a job
+	RestartAfter int          // the worker closes its connection once, after this number of jobs; 0 means never
+	PauseMS      int          // processing time of a job
+	Factory      jmsFactory   // of a JMS worker
+	Container    jmsContainer // of a JMS worker; it ends each batch in place of the worker
 }
 
 // oneOf returns a random element of choices.
@@ -126,12 +129,12 @@ func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(
 func newAppPlan(seed uint64) *appPlan {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &appPlan{
-		pattern:       appPatterns[seed%uint64(len(appPatterns))],
-		likeActiveMQ:  seed%2 == 0,
-		shortOfMemory: seed%4 == 1 || seed%4 == 2,
-		wait:          oneOf(rng, "", "", "500ms", "unlimited"),
-		jmsClient:     oneOf(rng, "javax", "jakarta"),
-		faults:        planAppFaults(rng),
+		pattern:            appPatterns[seed%uint64(len(appPatterns))],
+		likeActiveMQ:       seed%2 == 0,
+		flagsAfterFailover: seed%4 != 0, // the earlier release refuses the key, so the seeds of appUpgrade keep the default
+		shortOfMemory:      seed%4 == 1 || seed%4 == 2,
+		wait:               oneOf(rng, "", "", "500ms", "unlimited"),
+		faults:             planAppFaults(rng),
 	}
 	p.addProducers(rng)
 	for range 1 + rng.IntN(3) {
@@ -145,8 +148,49 @@ func newAppPlan(seed uint64) *appPlan {
 		p.stages[2].limitMessages = 10
 		p.stages[2].start = appFaultTime
 	}
-	p.replies = planAppReplies(rng)
+	framework := newJMSFramework(seed)
+	for i, s := range p.stages {
+		s.useFramework(framework, strconv.Itoa(i))
+	}
+	p.replies = planAppReplies(rng, framework)
 	return p
+}
+
+// useFramework selects the factories and containers of the JMS workers of the named stage, and of its subscriber.
+func (s appStage) useFramework(framework *jmsFramework, name string) {
+	if s.subscriber != nil {
+		s.subscriber.useFramework(framework, name+appCopySuffix)
+	}
+	for n := range s.workers {
+		h := &s.workers[n]
+		if h.Protocol != "jms" {
+			continue
+		}
+		connection := fmt.Sprint(name, "/", n)
+		h.Factory = framework.factory(connection)
+		h.Container = noContainer
+		if s.inputSize == 0 && !s.isSubscriber { // a producer
+			continue
+		}
+		ack := h.Ack
+		if h.Transaction || s.parts > 0 {
+			ack = "client" // in the automatic modes, a container does not redeliver a job whose listener has failed
+		}
+		h.Container = framework.container(connection, ack)
+		if h.Container != noContainer {
+			h.Ack = ack
+			h.Listener = true
+			h.Batch = 1
+			h.RestartAfter = 0
+		}
+	}
+}
+
+// mayRefuseAsyncSends reports whether a send of a JMS worker can exceed limits.wait, with no call that could throw the error.
+func (p *appPlan) mayRefuseAsyncSends(h appHabits) bool {
+	isInTransaction := h.Transaction && h.SendOn == "same"
+	hasTimeLimit := p.wait == "500ms" || p.wait == "" && !p.likeActiveMQ
+	return h.Confirm == "none" && !isInTransaction && hasTimeLimit
 }
 
 // planAppFaults returns a plan of the torture test at three times its speed, with two planned leader changes.
@@ -458,7 +502,11 @@ func (p *appPlan) policies() string {
 	}
 	fmt.Fprintf(&b, "store-limit: %d\ndestinations:\n", appStoreLimit)
 	var declared []string // consumer groups that must collect messages before their workers start
-	const common = "redelivery: {delay: 10ms}, dead-letter: {non-persistent: true}"
+	var flag string
+	if p.likeActiveMQ && p.flagsAfterFailover {
+		flag = ", redelivered-after-failover: true"
+	}
+	common := "redelivery: {delay: 10ms}, dead-letter: {non-persistent: true}" + flag
 	for i := 1; i < len(p.stages); i++ {
 		limits := fmt.Sprintf("messages: %d, bytes: %d", p.stages[i].limitMessages, p.stages[i].limitBytes)
 		if p.wait != "" {
@@ -466,6 +514,7 @@ func (p *appPlan) policies() string {
 		}
 		fmt.Fprintf(&b, "  - {match: /queue/%s, %s, limits: {%s}}\n", p.queue(i), common, limits)
 		if p.stages[i].subscriber != nil {
+			fmt.Fprintf(&b, "  - {match: /queue/%s%s}\n", appCopyQueue(i), flag)
 			declared = append(declared, "/queue/"+p.queue(i), "/queue/"+appCopyQueue(i))
 		}
 	}
@@ -476,7 +525,7 @@ func (p *appPlan) policies() string {
 // String returns the configuration, the faults, the stages and the habits, on several lines.
 func (p *appPlan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%spattern: %s\nfaults: %s\nJMS client: %s\n", p.policies(), p.pattern, fault.FormatPlan(p.faults), p.jmsClient)
+	fmt.Fprintf(&b, "%spattern: %s\nfaults: %s\n", p.policies(), p.pattern, fault.FormatPlan(p.faults))
 	fmt.Fprintf(&b, "replies: %+v\n", p.replies)
 	for i, s := range p.stages {
 		fmt.Fprintf(&b, "stage %d: start %v, parts %d, size %d, retry every %d, reject every %d\n",
