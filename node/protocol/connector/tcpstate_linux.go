@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"baton/store/sysdep"
 )
 
 // TCP states in the Linux kernel.
@@ -48,5 +50,5 @@ func readTCPState(nc net.Conn) (state TCPState, known bool) {
 // limitProbeInterval makes the kernel retransmit, and probe a full receive window, at least once per
 // probeInterval. Linux before 6.15 lacks the option, and lets the interval grow to two minutes.
 func limitProbeInterval(nc net.Conn) {
-	setTCPOption(nc, unix.TCP_RTO_MAX_MS, int(probeInterval.Milliseconds()))
+	sysdep.SetTCPOption(nc, unix.TCP_RTO_MAX_MS, int(probeInterval.Milliseconds()))
 }
