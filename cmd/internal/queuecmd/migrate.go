@@ -36,6 +36,7 @@ its --dedup-window. ActiveMQ detects a duplicate only while the first copy is st
 
 At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
 Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.
+While it runs, it warns of each queue that is stuck.
 
 Without QUEUE, the command also checks ActiveMQ's topics. To find the queues of wildcard consumers, it sends
 an expired, empty message to each topic. No consumer receives that message. ActiveMQ does not report the

@@ -53,22 +53,26 @@ type catalog struct {
 	unsubscribed []string               // elements of topics that have no subscriber
 }
 
-// listDestinations returns the catalog of the source broker. It returns errNoQueueList if the
-// broker cannot list its queues. Only a selection with a pattern needs a list. The statistics plugin is
-// tried first, and then advisories and probe messages.
-func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
-	selected := in.source.Queues
-	if slices.ContainsFunc(selected, destination.IsPattern) {
+// listAnnounced returns all destinations that the statistics plugin lists, or else the advisories. It returns
+// errNoQueueList if the broker cannot list its queues. Only a selection with a pattern needs a list.
+func (in *inspector) listAnnounced(ctx context.Context) (c catalog, err error) {
+	if slices.ContainsFunc(in.source.Queues, destination.IsPattern) {
 		c, err = in.listByStatistics(ctx)
 		connectionWorks := err == nil || errors.Is(err, openwireclient.ErrRefused)
 		if !c.complete && connectionWorks {
 			c, err = in.listByAdvisories(ctx)
 		}
 	}
+	return c, err
+}
+
+// listDestinations returns the catalog of the source broker. It completes the result of listAnnounced with probe messages.
+func (in *inspector) listDestinations(ctx context.Context) (catalog, error) {
+	c, err := in.listAnnounced(ctx)
 	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
 
 	// Probes can be dead-lettered, and only a source that consumes all queues always removes them.
-	mayProbe := slices.Contains(selected, ">") && !in.client.Baton()
+	mayProbe := slices.Contains(in.source.Queues, ">") && !in.client.Baton()
 	if err == nil && !c.complete && mayProbe {
 		err = in.probeTopics(ctx, &c)
 	}

@@ -15,6 +15,7 @@
 //     the key is random, and a lost acknowledgement produces a duplicate. So does log compaction
 //     between two deliveries of the copy.
 //   - When the source has no more messages to deliver, Run asks it which messages it still holds.
+//   - An [OpenWireSource] that waits warns of each queue whose messages it does not receive.
 //   - A topic does not redeliver messages, so a failure can lose messages from a topic source.
 //     [STOMPSource.Loss] reports this.
 //

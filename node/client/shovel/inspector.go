@@ -54,6 +54,8 @@ func (in *inspector) setHandler(id openwire.ConsumerID, handle func(*openwire.Me
 type query struct {
 	from   openwire.Destination
 	browse bool
+	// prefetch limits the deliveries to a browser. The default suffices for browseLimit messages.
+	prefetch int32
 	// requests are the commands to send after the consumer is created.
 	requests []openwire.Command
 	// visit is called for each delivery and returns true to end the query.
@@ -81,7 +83,7 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 
 	info := &openwire.ConsumerInfo{ConsumerID: id, Destination: q.from, Browser: q.browse, PrefetchSize: math.MaxInt32}
 	if q.browse {
-		info.PrefetchSize = browseLimit + 1 // one extra message marks the end of the queue
+		info.PrefetchSize = cmp.Or(q.prefetch, browseLimit+1) // one extra message marks the end of the queue
 	}
 	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) error {
 		return in.runConsumer(ctx, info, q, done)

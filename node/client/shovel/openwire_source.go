@@ -32,6 +32,7 @@ type OpenWireSource struct {
 	failures int         // number of consecutive connections that lasted less than stableConnection
 
 	probes map[string]probeResult // results of the probes sent to ActiveMQ, by topic
+	stuck  stuckQueues
 }
 
 // A sourceConn is the connection of an OpenWireSource. It requests no response while it consumes.
@@ -170,21 +171,24 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 }
 
 // awaitBatch returns the next deliveries, or none after the given wait. It acknowledges the messages that
-// satisfy isArtifact, and omits them from the batch.
+// satisfy isArtifact, and omits them from the batch. It checks for stuck queues while it waits.
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	c := s.conn
-	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
 	idle := afterOrNever(wait)
 	for len(batch) == 0 {
 		select {
 		case first := <-c.deliveries:
-			for _, d := range collectBatch(first, c.deliveries, openwireBatch, size) {
+			deliveries := collectBatch(first, c.deliveries, openwireBatch, deliverySize)
+			s.stuck.recordBatch(deliveries)
+			for _, d := range deliveries {
 				if isArtifact(d.Message) {
 					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the message is redelivered
 				} else {
 					batch = append(batch, c.newCopy(d, targetQueue(d.Destination.PhysicalName)))
 				}
 			}
+		case <-s.stuck.nextCheck():
+			s.checkStuckQueues(ctx)
 		case <-idle:
 			return nil, nil
 		case <-c.Done():
@@ -197,6 +201,10 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 		}
 	}
 	return batch, nil
+}
+
+func deliverySize(d *openwire.MessageDispatch) int {
+	return len(d.Message.Content) + len(d.Message.Properties)
 }
 
 // selectsQueue reports whether Queues includes the named queue.

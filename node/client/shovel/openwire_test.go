@@ -23,6 +23,9 @@ type fixedOpenWire struct {
 	consumersMax int    // limit for the consumers of a connection; 0 means none
 	refuses      string // a request, or "consume QUEUE", to which the broker responds with an exception
 
+	// browse returns the only message that a browser of a queue receives.
+	browse func(queue string) *openwire.Message
+
 	requests    chan string  // "begin", "commit", "send ID" and "ack ID"
 	interleaved atomic.Int64 // responses that followed a delivery on their connection
 }
@@ -44,6 +47,11 @@ func (b *fixedOpenWire) serve(conn net.Conn) {
 			consumers++
 			refused = b.refuses == "consume "+c.Destination.PhysicalName || b.consumersMax > 0 && consumers > b.consumersMax
 			if refused || c.PrefetchSize == 0 {
+				break
+			}
+			if c.Browser {
+				m := b.browse(c.Destination.PhysicalName)
+				write(&openwire.MessageDispatch{ConsumerID: c.ConsumerID, Destination: c.Destination, Message: m})
 				break
 			}
 			for _, m := range b.messages {
