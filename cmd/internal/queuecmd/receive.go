@@ -31,8 +31,10 @@ escaped. A pipe or a file receives the body unchanged. A JMS map or stream messa
 is printed as JSON. The command fails at a message whose body it cannot receive,
 such as a JMS object message, and leaves that message in the queue.
 
-A message in a pipe counts as written. To take only some messages, use --count
-instead of a reader that exits early, such as head.
+On Linux, a message in a pipe is acknowledged after the reader has taken it, so
+the command waits for the reader. On other systems and in a socket, it counts as
+written at once. A reader that buffers its input, such as head or jq, loses
+the messages in its buffer when it exits. To take only some messages, use --count.
 
 The output of -o json is an export, which baton send --load can send again. It
 has the headers, the types of JMS properties, and binary bodies. With -o json,
@@ -46,7 +48,7 @@ cannot represent, and leaves that message in the queue.
 			"  baton receive tasks --idle 1s -o json | jq .body\n" +
 			"  baton receive tasks --idle 1s -o json >> tasks.jsonl",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cli.IgnoreSIGPIPE() // keep running when the pipe closes, to acknowledge the messages already printed
+			cli.IgnoreSIGPIPE() // keep running when the pipe closes, to acknowledge the messages already read
 			markIfEndless(cmd, &opts)
 			from, err := parseDestination("QUEUE", args[0], forReceive)
 			if err != nil {
@@ -76,7 +78,7 @@ cannot represent, and leaves that message in the queue.
 
 // receiveMessages writes the messages from source to standard output, and their number to standard error.
 func receiveMessages(cmd *cobra.Command, source *shovel.STOMPSource, opts shovel.Options) error {
-	target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
+	target := &shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody, Warn: source.Warn}
 	if cli.BeginJSONStream(cmd) {
 		target.Format = export.Format
 	} else if cli.IsTerminal(target.Out) {

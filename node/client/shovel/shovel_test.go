@@ -216,7 +216,7 @@ func (w *failingWriter) Write(b []byte) (int, error) {
 }
 
 func TestWriterTargetConfirmsOnlyWrittenCopies(t *testing.T) {
-	target := WriterTarget[string]{
+	target := &WriterTarget[string]{
 		Out:    &failingWriter{2},
 		Format: func(s string) ([]byte, error) { return []byte(s), nil },
 	}

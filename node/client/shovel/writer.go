@@ -6,52 +6,68 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
+
+	"baton/store/sysdep"
 )
 
 // WriterTarget is a [Target] that writes each copy to Out. If Out is a regular file, a copy
-// counts as stored only after the file is synced.
+// counts as stored only after the file is synced. If Out is a pipe on Linux, a copy counts only after
+// the reader has taken all its bytes.
 type WriterTarget[M any] struct {
 	Out    io.Writer
 	Format func(M) ([]byte, error) // returns the bytes to write for a message
+	Warn   func(text string)       // receives warnings for the user, on another goroutine; may be nil
+
+	warned atomic.Bool // warnOfStall has warned
 }
 
 // Store implements [Target]. If ctx ends during a blocked write, Store returns immediately, and the
 // target must not be used again.
-func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, error) {
+func (t *WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (n int, err error) {
+	if f, isFile := t.Out.(*os.File); isFile && sysdep.CanWatchPipe(f) {
+		n, err = t.storeInPipe(ctx, f, copies)
+	} else {
+		n, err = t.storeAndSync(ctx, copies)
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot print a message, which %s: %w", copies[n].describeFate(), err)
+	}
+	return n, err
+}
+
+// storeAndSync writes the copies, and syncs a regular file. It confirms no copy if ctx ends first.
+func (t *WriterTarget[M]) storeAndSync(ctx context.Context, copies []Copy[M]) (int, error) {
 	type outcome struct {
 		n   int
 		err error
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		n, err := t.writeCopies(copies)
+		n, err := t.writeCopies(t.Out, copies)
 		if syncErr := syncRegularFile(t.Out); syncErr != nil {
 			n, err = 0, syncErr
 		}
 		done <- outcome{n, err}
 	}()
-	var o outcome
 	select {
-	case o = <-done:
+	case o := <-done:
+		return o.n, o.err
 	case <-ctx.Done():
-		o.err = fmt.Errorf("the output is blocked: %w", ctx.Err())
+		return 0, fmt.Errorf("the output is blocked: %w", ctx.Err())
 	}
-	if o.err != nil {
-		o.err = fmt.Errorf("cannot print a message, which %s: %w", copies[o.n].describeFate(), o.err)
-	}
-	return o.n, o.err
 }
 
 // writeCopies formats and writes the copies in order, and returns how many were written.
-func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
+func (t *WriterTarget[M]) writeCopies(out io.Writer, copies []Copy[M]) (int, error) {
 	for i, c := range copies {
 		b, err := t.Format(c.Message)
 		if err != nil {
 			return i, err
 		}
-		written, err := t.Out.Write(b)
+		written, err := out.Write(b)
 		if err != nil {
-			return i, errors.Join(err, removePartialWrite(t.Out, written))
+			return i, errors.Join(err, removePartialWrite(out, written))
 		}
 	}
 	return len(copies), nil

@@ -15,7 +15,7 @@ func TestFileThatCannotBeSyncedConfirmsNoCopy(t *testing.T) {
 	}
 	require.NoError(t, err)
 	defer f.Close()
-	target := WriterTarget[int]{Out: f, Format: func(int) ([]byte, error) { return []byte("shovel.test"), nil }}
+	target := &WriterTarget[int]{Out: f, Format: func(int) ([]byte, error) { return []byte("shovel.test"), nil }}
 	n, err := target.Store(t.Context(), make([]Copy[int], 2))
 	require.ErrorContains(t, err, "sync")
 	require.Zero(t, n)

@@ -20,7 +20,7 @@ func TestBlockedOutputConfirmsNoCopy(t *testing.T) {
 		go io.CopyN(io.Discard, r, 3)
 		ctx, cancel := context.WithTimeout(t.Context(), shutdownGrace)
 		defer cancel()
-		target := WriterTarget[int]{Out: w, Format: func(int) ([]byte, error) { return []byte("x"), nil }}
+		target := &WriterTarget[int]{Out: w, Format: func(int) ([]byte, error) { return []byte("x"), nil }}
 		n, err := target.Store(ctx, make([]Copy[int], 10))
 		require.ErrorContains(t, err, "the output is blocked")
 		require.Zero(t, n)
@@ -44,7 +44,7 @@ func TestBlockedFileConfirmsNoUnsyncedCopy(t *testing.T) {
 			}
 			return []byte("x"), nil
 		}
-		n, err := WriterTarget[bool]{Out: createOutput(t), Format: format}.Store(ctx, []Copy[bool]{{}, {Message: true}})
+		n, err := (&WriterTarget[bool]{Out: createOutput(t), Format: format}).Store(ctx, []Copy[bool]{{}, {Message: true}})
 		require.ErrorContains(t, err, "the output is blocked")
 		require.Zero(t, n)
 	})
@@ -55,8 +55,9 @@ func TestOutputEndsAtACopyWithoutAFormat(t *testing.T) {
 	require.NoError(t, err)
 	defer r.Close()
 	defer pipe.Close()
+	go io.Copy(io.Discard, r)
 	for _, out := range []*os.File{pipe, createOutput(t)} {
-		target := WriterTarget[error]{Out: out, Format: func(err error) ([]byte, error) { return []byte("x"), err }}
+		target := &WriterTarget[error]{Out: out, Format: func(err error) ([]byte, error) { return []byte("x"), err }}
 		n, err := target.Store(t.Context(), make([]Copy[error], 2))
 		require.NoError(t, err)
 		require.Equal(t, 2, n)
