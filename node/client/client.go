@@ -163,6 +163,9 @@ func (c *Client) runSession(s *session) (successor *session) {
 
 	c.mu.Lock()
 	c.current = nil
+	for _, sub := range c.subs {
+		sub.dropQueued()
+	}
 	c.mu.Unlock()
 
 	s.mu.Lock()

@@ -234,6 +234,18 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 	}
 }
 
+// dropQueued removes the queued messages of an ended connection, which the server redelivers. While the handler is busy,
+// they would leave no room for the next connection's prefetch, and that connection would miss the server's heartbeats.
+func (sub *Subscription) dropQueued() {
+	for sub.mode != AckAuto {
+		select {
+		case <-sub.queue:
+		default:
+			return
+		}
+	}
+}
+
 // runHandler passes queued messages to the handler until the subscription ends. It skips a message that
 // can no longer be acknowledged, because the server redelivers it.
 func (sub *Subscription) runHandler() {
