@@ -15,6 +15,9 @@ const BatchBytesMax = 3 << 20
 const (
 	// slowBatch is the duration from which batches stop growing, so that a slow link causes no timeout.
 	slowBatch = 2 * time.Second
+	// firstBatchBytes limits the bytes of a batch until the link has proved faster. A tunnel accepts megabytes at once,
+	// so [Client.WithTimeout] does not see its upload.
+	firstBatchBytes = 64 << 10
 	// retryGrowthAfter is the number of full batches after which a Batcher that has failed tries a larger one.
 	retryGrowthAfter = 8
 )
@@ -49,6 +52,7 @@ type Batcher struct {
 	OrdinaryMax int
 
 	size       int // largest number of messages in the next batch; 0 before the first one
+	bytes      int // largest total Outgoing.Size of the next batch, if that exceeds firstBatchBytes
 	untilGrown int // full batches that must succeed before size doubles
 	sent       int
 	inDoubt    int // number of the next messages that a failed batch may have stored
@@ -79,7 +83,7 @@ func (b *Batcher) Send(ctx context.Context, messages []Outgoing) (int, error) {
 			err = b.sendBatch(ctx, s, batch)
 		}
 		if err == nil {
-			b.confirm(len(batch), time.Since(began))
+			b.confirm(batch, time.Since(began))
 			return len(batch), nil
 		}
 		if len(batch) == 1 {
@@ -108,7 +112,7 @@ func (b *Batcher) nextBatch(s *session, messages []Outgoing) []Outgoing {
 	for i := range batch {
 		batch[i].Headers = b.Client.withDedupID(batch[i].Headers)
 		bytes += batch[i].Size()
-		if i >= max(b.OrdinaryMax, 1) && bytes > BatchBytesMax {
+		if i >= max(b.OrdinaryMax, 1) && bytes > max(b.bytes, firstBatchBytes) {
 			return batch[:i]
 		}
 	}
@@ -143,8 +147,19 @@ func (b *Batcher) sendBatch(ctx context.Context, s *session, batch []Outgoing) e
 	return err
 }
 
-// confirm counts the first n messages as stored, and raises b.size if it has limited enough batches.
-func (b *Batcher) confirm(n int, took time.Duration) {
+// confirm counts a batch as stored, and adapts b.bytes to its duration. It raises b.size if that has limited enough batches.
+func (b *Batcher) confirm(batch []Outgoing, took time.Duration) {
+	bytes := 0
+	for _, m := range batch {
+		bytes += m.Size()
+	}
+	if took < slowBatch {
+		b.bytes = min(max(b.bytes, 2*bytes), BatchBytesMax)
+	} else {
+		b.bytes = bytes / 2
+	}
+
+	n := len(batch)
 	b.sent += n
 	b.inDoubt = max(b.inDoubt-n, 0)
 	if n < b.size || took >= slowBatch {

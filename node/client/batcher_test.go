@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
@@ -237,10 +238,25 @@ func TestBatcherLimitsTheBytesOfABatch(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		broker := &batchBroker{features: []string{stomp.HeaderBatch}}
 		third := strings.Repeat("x", client.BatchBytesMax/3)
-		bodies := []string{"1", "2", "3", third, third, third + third + third, "7"}
+		bodies := []string{"1", "2", third + third, third, third, third + third + third, "7"}
 		require.NoError(t, sendAll(t, &client.Batcher{Client: broker.start(t, nil)}, bodies))
 		_, trips := broker.results()
-		require.Equal(t, "1 2 2 1 1", trips)
+		require.Equal(t, "1 1 1 2 1 1", trips)
+	})
+}
+
+// A tunnel accepts a whole batch at once, so only the receipt shows the speed of the link.
+func TestBatchesFitASlowTunnel(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const bytesPerSecond = 20_000
+		broker := &batchBroker{features: []string{stomp.HeaderBatch}, outcome: func(bodies []string) (bool, string) {
+			took := time.Duration(len(strings.Join(bodies, ""))) * time.Second / bytesPerSecond
+			assert.Less(t, took, 5*time.Second)
+			batontest.AdvanceClock(took)
+			return true, receiptResponse
+		}}
+		bodies := slices.Concat(numbered(600), slices.Repeat([]string{strings.Repeat("x", 15_000)}, 20))
+		require.NoError(t, sendAll(t, &client.Batcher{Client: broker.start(t, nil)}, bodies))
 	})
 }
 

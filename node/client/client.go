@@ -30,6 +30,8 @@ type Client struct {
 	ids    atomic.Uint64
 	epoch  atomic.Uint64 // epoch of the latest session
 
+	uploadTime atomic.Int64 // total duration of the completed socket writes, in nanoseconds
+
 	mu          sync.Mutex // guards the fields below
 	current     *session   // current connection; nil while the client is disconnected
 	changed     chan struct{}

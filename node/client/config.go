@@ -62,7 +62,7 @@ type Config struct {
 	Timeout               time.Duration // maximum wait for a connection in Send and Subscribe; 0 means no limit
 
 	ConnectTimeout time.Duration // limit for TCP connect and, without TLS, again for the STOMP handshake; default 1 s
-	ReceiptTimeout time.Duration // maximum wait for a receipt before a send is in doubt; default 30 s
+	ReceiptTimeout time.Duration // maximum wait for a receipt before a send is in doubt, without the upload; default 30 s
 	ProbeAfter     time.Duration // receipt delay after which the client looks for a new leader; default 300 ms
 	IdleProbe      time.Duration // idle time after which the client looks for a new leader; 0 disables the check
 	HeartBeat      time.Duration // requested heartbeat interval in both directions; default 1 s, negative disables heartbeats

@@ -208,12 +208,12 @@ func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (receivedAt tim
 	if err != nil {
 		return receivedAt, err
 	}
-	timeout := time.NewTimer(s.c.cfg.ReceiptTimeout)
-	defer timeout.Stop()
+	timeout, cancel := s.c.WithTimeout(context.Background(), s.c.cfg.ReceiptTimeout)
+	defer cancel()
 	select {
 	case a := <-answered:
 		return a.receivedAt, a.err
-	case <-timeout.C:
+	case <-timeout.Done():
 		err = fmt.Errorf("%w within %v", ErrInDoubt, s.c.cfg.ReceiptTimeout)
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrInDoubt, ctx.Err())

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	outMax       = 128             // capacity of the write queue, in frames
-	outBytesMax  = 64 << 10        // size in bytes at which the writer stops adding frames to one write
-	writeTimeout = 5 * time.Second // timeout of one socket write
+	outMax       = 128              // capacity of the write queue, in frames
+	outBytesMax  = 64 << 10         // size in bytes at which the writer stops adding frames to one write
+	writeTimeout = 30 * time.Second // timeout of one socket write, which limits the slowest link to about 5 KB/s
+	// unsentMax limits the bytes that wait in the socket, so that a write takes as long as the link needs for it.
+	unsentMax = 128 << 10
 )
 
 // errMoved ends a connection because another node has become the leader.
@@ -278,10 +280,12 @@ func (s *session) runWrite() {
 // writeChunks writes buf in chunks and renews the deadline for each, so that a large message has more time.
 func (s *session) writeChunks(buf []byte) error {
 	for part := range slices.Chunk(buf, 2*outBytesMax) {
-		_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		began := time.Now()
+		_ = s.conn.SetWriteDeadline(began.Add(writeTimeout))
 		if _, err := s.conn.Write(part); err != nil {
 			return err
 		}
+		s.c.uploadTime.Add(int64(time.Since(began)))
 	}
 	return nil
 }

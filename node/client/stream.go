@@ -84,6 +84,14 @@ func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 // Flush waits until all messages are confirmed. It returns the same errors as [Stream.Send].
 func (t *Stream) Flush(ctx context.Context) error { return t.awaitReceipts(ctx, 0) }
 
+// Unconfirmed returns the number of messages in flight.
+func (t *Stream) Unconfirmed() int { return len(t.inFlight) }
+
+// AwaitNext waits until the oldest message in flight is confirmed, if there is one. It returns the same errors as [Stream.Send].
+func (t *Stream) AwaitNext(ctx context.Context) error {
+	return t.awaitReceipts(ctx, max(len(t.inFlight)-1, 0))
+}
+
 // awaitReceipts waits until at most inFlightMax messages and streamBytes bytes are unconfirmed. If a message
 // is in doubt, it resends it and waits for all messages.
 func (t *Stream) awaitReceipts(ctx context.Context, inFlightMax int) error {

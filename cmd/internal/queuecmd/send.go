@@ -285,8 +285,8 @@ message, it may already have stored later ones. The error reports their number.
 To delay a message, set the header AMQ_SCHEDULED_DELAY to the delay in
 milliseconds. baton schedule list shows the delayed messages.
 
---timeout also limits the wait for each confirmation. With --timeout 0, the
-command waits as long as the leader lacks a quorum or the queue is full.`
+--timeout also limits the wait for each confirmation, but not the upload. With
+--timeout 0, the command waits while the leader lacks a quorum or the queue is full.`
 
 // SendCommand returns the command "send".
 func SendCommand() *cobra.Command {

@@ -28,7 +28,7 @@ const (
 type Config struct {
 	To      string            // STOMP destination
 	Headers map[string]string // headers of every message, which replace those of an exported message; not modified
-	Timeout time.Duration     // limits each wait for confirmations; 0 means no limit
+	Timeout time.Duration     // limits each wait for confirmations, without the upload; 0 means no limit
 	// Window is the number of unconfirmed messages of a [client.Stream]. Zero selects a [client.Batcher].
 	Window int
 	// Progress, if not nil, receives the number of confirmed messages after each round trip.
@@ -181,6 +181,11 @@ func (s *Sender) flush(ctx context.Context) error {
 	if s.stream == nil {
 		return nil
 	}
+	for s.stream.Unconfirmed() > 1 && ctx.Err() == nil { // each confirmation has its own timeout
+		if err := s.withinTimeout(ctx, s.stream.AwaitNext); err != nil {
+			return err
+		}
+	}
 	return s.withinTimeout(ctx, s.stream.Flush)
 }
 
@@ -216,7 +221,7 @@ func (s *Sender) withinTimeout(ctx context.Context, f func(context.Context) erro
 	}
 	// Add a margin, so that the client's connection timeout expires first. Its error is more
 	// specific.
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout+250*time.Millisecond)
+	ctx, cancel := s.conn.WithTimeout(ctx, s.cfg.Timeout+250*time.Millisecond)
 	defer cancel()
 	err := f(ctx)
 	timedOut := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
