@@ -1,7 +1,9 @@
 package nodetest_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -40,21 +42,31 @@ func TestNodeRefusesThePathOfActiveMQ(t *testing.T) {
 	}
 }
 
-func TestActiveMQStopsOnlyNodesThatHaveNotJoined(t *testing.T) {
+// The stray broker can have the name of Baton's group.
+func TestActiveMQStopsNoNodeOfAnEstablishedCluster(t *testing.T) {
 	t.Parallel()
 	memnet.Test(t, func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})
 		leader := c.Healthy()
-		zk, _ := createZnode(t, c, "0", activeMQMember, zkclient.Ephemeral|zkclient.Sequential)
+		createZnode(t, c, "0", activeMQMember, zkclient.Ephemeral|zkclient.Sequential)
+		namesake := strings.Replace(activeMQMember, "localhost", "baton", 1)
+		zk, path := createZnode(t, c, "0", namesake, zkclient.Ephemeral|zkclient.Sequential)
+		observer := group.Observe(group.Config{Client: zk, Path: path})
+		defer observer.Close()
+		require.Eventually(t, func() bool { return observer.Snapshot().Connected }, time.Minute, time.Millisecond)
+		require.Len(t, observer.Snapshot().Members, 3, "the status must list no stray broker as a node")
+
 		c.Stop(leader)
 		require.NotEqual(t, leader, c.Leader())
-
-		require.ErrorIs(t, node.CheckRejoin(t.Context(), c.NodeConfig(leader), node.Predecessor{}), group.ErrActiveMQ)
+		require.NoError(t, node.CheckRejoin(t.Context(), c.NodeConfig(leader), node.Predecessor{}))
 		c.StartNodes(leader)
-		require.ErrorIs(t, c.Ended(leader), group.ErrActiveMQ)
+		c.Healthy()
 
-		zk.Close()
-		c.StartNodes(leader)
+		nodes := []string{"n1", "n2", "n3"}
+		for _, id := range nodes {
+			c.Stop(id)
+		}
+		c.StartNodes(nodes...)
 		c.Healthy()
 	})
 }

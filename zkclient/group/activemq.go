@@ -25,7 +25,8 @@ func (d MemberData) isActiveMQ() bool { return d.Node == "" }
 func (o *Observer) refusesActiveMQ(s Snapshot) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.cfg.RefuseActiveMQ || o.mu.wasMember {
+	hasCluster := s.Cluster != nil // its znodes already keep ActiveMQ from starting
+	if !o.cfg.RefuseActiveMQ || o.mu.wasMember || hasCluster {
 		return false
 	}
 	return slices.ContainsFunc(slices.Concat(s.Members, s.OtherMembers), func(m Member) bool { return m.Data.isActiveMQ() })

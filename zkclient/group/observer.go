@@ -22,7 +22,8 @@ type Config struct {
 	// An empty GroupID accepts all members.
 	GroupID string
 	// RefuseActiveMQ protects a cluster of ActiveMQ. While its brokers are members, the snapshot is empty
-	// and not connected, and its error wraps [ErrActiveMQ]. This applies until the process has joined.
+	// and not connected, and its error wraps [ErrActiveMQ]. This applies until the process has joined,
+	// and only to a path without a cluster znode.
 	// A Group with a password also reports that error instead of creating its path below ActiveMQ's path.
 	RefuseActiveMQ bool
 	// Logger receives log messages. The default discards them.

@@ -34,7 +34,7 @@ type Snapshot struct {
 	Cluster        *ClusterData
 	ClusterVersion int32
 	// Members lists the members in join order. OtherMembers lists the members with a different
-	// group ID.
+	// group ID, and ActiveMQ's brokers on a path that has a cluster znode.
 	Members, OtherMembers []Member
 	// Incompatible counts the member znodes that have another format version. They are in neither list.
 	Incompatible int

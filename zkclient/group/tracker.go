@@ -129,7 +129,7 @@ func (t *tracker) publishView() {
 }
 
 // connectedSnapshot returns the view as a snapshot, with the members sorted by sequence number. Members with
-// another group ID go to OtherMembers. The snapshot shares memory with the tracker.
+// another group ID and stray ActiveMQ brokers go to OtherMembers. The snapshot shares memory with the tracker.
 func (t *tracker) connectedSnapshot() Snapshot {
 	snapshot := Snapshot{
 		Connected:      true,
@@ -143,6 +143,8 @@ func (t *tracker) connectedSnapshot() Snapshot {
 		case view.incompatible:
 			snapshot.Incompatible++
 		case view.member == nil: // the znode is unread or malformed
+		case t.cluster != nil && view.member.Data.isActiveMQ():
+			snapshot.OtherMembers = append(snapshot.OtherMembers, *view.member)
 		case t.o.cfg.GroupID == "" || view.member.Data.ID == t.o.cfg.GroupID:
 			snapshot.Members = append(snapshot.Members, *view.member)
 		default:

@@ -249,7 +249,7 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		cfg.Logger.Warn("cannot notify the service manager", "error", err)
 	}
 	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // systemd does not depend on this notice, so errors are ignored
-	return n.Run(ctx)
+	return startupError(n.Run(ctx))
 }
 
 // startupError gives a configuration error the exit code [cli.ExitUsage]. It returns other errors unchanged.
