@@ -54,6 +54,28 @@ func TestLoadSendsTheSavedFileToItsQueue(t *testing.T) {
 	require.Contains(t, m.View(), "the path is empty", "the prompt proposes no loaded file")
 }
 
+func TestLoadProposesEachFileOfASaveOnce(t *testing.T) {
+	queues := &pagetest.Queues{}
+	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: t.TempDir()}, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "6", "home", " ", " ", "w")
+	require.Contains(t, m.View(), "saved 2 files")
+	files, _ := filepath.Glob(filepath.Join(m.ctx.ExportDir, "*", "*.jsonl"))
+	require.Len(t, files, 2)
+	for _, file := range files {
+		require.NoError(t, os.WriteFile(file, []byte(twoMessages), 0o600))
+	}
+
+	settle(t, m, "W", "enter", "enter", "y")
+	require.Contains(t, m.View(), "Not loaded yet: 1 file")
+	require.Contains(t, m.View(), "W load next")
+	settle(t, m, "W", "enter", "enter", "y")
+	require.Len(t, slices.Compact(loadCalls(queues)), 2, "each queue gets its file")
+
+	require.NotContains(t, m.View(), "load next")
+	settle(t, m, "W", "enter")
+	require.Contains(t, m.View(), "the path is empty")
+}
+
 func TestLoadExpandsTheHomeDirectory(t *testing.T) {
 	home := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(home, "a.jsonl"), []byte(twoMessages), 0o600))

@@ -56,31 +56,29 @@ func checkTarget(ctx context.Context, loader Loader, queue string) (client.Peer,
 	return peer, err
 }
 
-// offer makes a file the one that the result of an export offers to load. A queue takes precedence over a subscription.
+// offer makes a file the first one that the result of an export offers to load. It keeps the file of a subscription only
+// while there is no other.
 func (r *Result) offer(f SavedFile) {
 	isSubscription := func(f SavedFile) bool { return destination.QueueNamed(f.Queue).IsSubscription() }
-	more := 0
-	if r.Saved.Path != "" && !isSubscription(r.Saved) {
-		if isSubscription(f) {
-			return
-		}
-		more = r.Reverse.more + 1
+	if len(r.Saved) > 0 && isSubscription(f) {
+		return
 	}
-	r.Saved, r.Reverse = f, f.command()
-	r.Reverse.more = more
+	r.Saved = slices.Insert(slices.DeleteFunc(r.Saved, isSubscription), 0, f)
+	r.Reverse = f.command()
+	r.Reverse.more = len(r.Saved) - 1
 }
 
 // CheckLoad returns r. If the load that r offers would fail, the result has the reason instead of the offer.
 func (r Result) CheckLoad(ctx context.Context, loader Loader) Result {
-	if r.Saved.Path == "" {
+	if len(r.Saved) == 0 {
 		return r
 	}
-	peer, err := checkTarget(context.WithoutCancel(ctx), loader, r.Saved.Queue) // a canceled export keeps its complete files
+	peer, err := checkTarget(context.WithoutCancel(ctx), loader, r.Saved[0].Queue) // a canceled export keeps its complete files
 	if err == nil && peer.RestoreDenial != "" {
 		err = errors.New(peer.RestoreDenial)
 	}
 	if err != nil {
-		r.Saved, r.Reverse = SavedFile{}, Command{}
+		r.Saved, r.Reverse = nil, Command{}
 		r.Notes = append(slices.Clip(r.Notes), "This console cannot put the messages back: "+err.Error()+".")
 	}
 	return r

@@ -38,14 +38,14 @@ type Plan struct {
 
 // A Result says what a run has done.
 type Result struct {
-	Summary string    // what was done, such as "deleted 2 of 3 queues"
-	Left    []string  // what was not done, and why; empty if the run is complete
-	Notes   []string  // what else the user must read
-	Changed bool      // the run has changed the cluster, or may have
-	Reverse Command   // the command that loads Saved; zero if that is zero
-	Saved   SavedFile // the last file of an export that can be loaded into its queue, or zero
-	Unsaved Unsaved   // the selected messages that an export cannot represent
-	End     []string  // the bound of the messages of a single queue; see [Messages.End]
+	Summary string      // what was done, such as "deleted 2 of 3 queues"
+	Left    []string    // what was not done, and why; empty if the run is complete
+	Notes   []string    // what else the user must read
+	Changed bool        // the run has changed the cluster, or may have
+	Reverse Command     // the command that loads the first of Saved; zero if there is none
+	Saved   []SavedFile // the files of an export that can be loaded into their queues
+	Unsaved Unsaved     // the selected messages that an export cannot represent
+	End     []string    // the bound of the messages of a single queue; see [Messages.End]
 	// Recheck, if not nil, asks a leader about the targets whose outcome is unknown. It changes nothing, and returns a
 	// sentence that says what remains.
 	Recheck func(ctx context.Context, admin *adminapi.Client) (string, error)

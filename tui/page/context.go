@@ -64,7 +64,7 @@ type Context struct {
 	Screen  string         // name of the current screen
 	Status  Status
 	Dialogs dialog.Stack
-	Saved   operation.SavedFile // the last file that any screen has saved, until a load has run
+	Saved   []operation.SavedFile // the files of the last save on any screen that no load has sent
 
 	running *runningOperation // nil if there is none
 	outcome *outcome          // result of an earlier operation that is still shown or checked; may be nil

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -54,11 +53,12 @@ type runningOperation struct {
 // outcome is a result that needs more than the status line.
 type outcome struct {
 	operation.Result
-	title     string
-	closed    bool      // the user has closed the pane
-	recheckAt time.Time // snapshot time of the next attempt; zero if none is planned
-	rechecks  int       // number of attempts
-	remainder string    // result of the recheck, or its state
+	title      string
+	closed     bool      // the user has closed the pane
+	recheckAt  time.Time // snapshot time of the next attempt; zero if none is planned
+	rechecks   int       // number of attempts
+	offersNext bool      // a load has left other files of its save
+	remainder  string    // result of the recheck, or its state
 }
 
 // Start closes all dialogs and runs a plan in the background. It records the result as an action, shows it, and passes it
@@ -99,7 +99,9 @@ func (c *Context) refuseSecondOperation() tea.Cmd {
 // finishOperation shows a result. The status line suffices unless the user must read or do more.
 func (c *Context) finishOperation(run *runningOperation, result operation.Result) tea.Cmd {
 	c.running = nil
-	c.Saved = cmp.Or(result.Saved, c.Saved)
+	if len(result.Saved) > 0 {
+		c.Saved = slices.Clone(result.Saved)
+	}
 	c.unsaved = c.unsaved.With(result.Unsaved)
 	if len(result.Left)+len(result.Notes) == 0 && c.CommandLine(result.Reverse) == "" {
 		return c.Status.Info(result.Summary)
@@ -110,6 +112,21 @@ func (c *Context) finishOperation(run *runningOperation, result operation.Result
 		c.outcome.remainder = "The console will ask the leader what remains."
 	}
 	return nil
+}
+
+// Loaded ends the offer of a file after its load, because a second load would store duplicates. The result of that load then
+// counts the remaining files. An unknown path ends all offers, because it can name any of the files.
+func (c *Context) Loaded(path string) {
+	i := slices.IndexFunc(c.Saved, func(f operation.SavedFile) bool { return f.Path == path })
+	if i < 0 {
+		c.Saved = nil
+		return
+	}
+	c.Saved = slices.Delete(c.Saved, i, i+1)
+	if o := c.outcome; o != nil && len(c.Saved) > 0 {
+		o.offersNext = true
+		o.Notes = append(slices.Clip(o.Notes), "Not loaded yet: "+textfmt.Count(len(c.Saved), "file")+" of the same save.")
+	}
 }
 
 // Update handles the messages for the status line and the operations.
@@ -215,7 +232,11 @@ func (c *Context) RenderOperation(maxRows int) []string {
 		for _, text := range slices.Concat(o.Left, o.Notes) {
 			lines = append(lines, WrapText(t, style.Text, text, w)...)
 		}
-		if o.Saved.Path != "" && c.ReadOnly == "" && c.Screen == QueueScreen {
+		switch {
+		case c.ReadOnly != "" || c.Screen != QueueScreen:
+		case o.offersNext:
+			box.Footer = t.Paint(style.Dim, LoadKey+" load next  esc close")
+		case len(o.Saved) > 0:
 			box.Footer = t.Paint(style.Dim, LoadKey+" load again  esc close")
 		}
 		lines = append(lines, component.CommandLines(t, c.CommandLine(o.Reverse), w, maxRows)...)

@@ -26,10 +26,13 @@ func (p *Page) loadBinding() keymap.Binding {
 	}
 }
 
-// promptLoad asks for a file and a queue, and then for confirmation. It proposes the last saved file and its queue, until a
-// load has run.
+// promptLoad asks for a file and a queue, and then for confirmation. It proposes each file of the last save with its
+// queue, until that file is loaded.
 func (p *Page) promptLoad() tea.Cmd {
-	saved := p.ctx.Saved
+	var saved operation.SavedFile
+	if len(p.ctx.Saved) > 0 {
+		saved = p.ctx.Saved[0]
+	}
 	shown := escape.ParseName(cmp.Or(p.name, p.list.Selected(p.ctx.Snap)))
 	if destination.QueueNamed(shown).IsSubscription() {
 		shown = ""
@@ -65,8 +68,8 @@ func (p *Page) promptLoadTarget(f operation.SavedFile) tea.Cmd {
 				return p.ctx.Status.Error("not loaded: " + err.Error())
 			}
 			return p.ctx.Ask("load messages", operation.Load(f, p.ctx.Queues), func(r operation.Result) tea.Cmd {
-				if r.Changed { // a second load of the file would store duplicates
-					p.ctx.Saved = operation.SavedFile{}
+				if r.Changed {
+					p.ctx.Loaded(f.Path)
 				}
 				return p.reloadAfter(r)
 			})
