@@ -194,6 +194,8 @@ func (j job) commandFor(affected []adminapi.QueueResult) Command {
 		more:     max(0, len(j.Groups)-1),
 	}
 	switch {
+	case j.End != nil: // no flag omits the later messages
+		return Command{}
 	case j.Groups != nil && j.Groups[0].Key == j.Groups[0].ID: // no flag selects dlq.OtherGroup
 		return Command{}
 	case j.pattern != "":

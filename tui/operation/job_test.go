@@ -123,8 +123,8 @@ func TestSecondActionOnAllMatchesKeepsLaterMessages(t *testing.T) {
 - 4-1 \(.*\): match-1
 Deletion is permanent. Messages that have arrived since the first action on these marks are kept.
 A note.
-baton queue purge q --text match
 `, question(plan))
+	require.Zero(t, plan.Command, "a command would also delete the message that is not in the file")
 	result := l.run(plan)
 	require.Equal(t, "deleted 1 message with --text match from queue q", result.String())
 	require.True(t, result.Changed)
