@@ -79,9 +79,10 @@ func (m Messages) Present(ctx context.Context, admin *adminapi.Client) (present 
 				return nil, err
 			}
 			for _, found := range page.Messages {
-				if i := slices.IndexFunc(part, func(listed adminapi.Message) bool {
+				i := slices.IndexFunc(part, func(listed adminapi.Message) bool {
 					return listed.Ref == found.Ref && listed.ID == escape.Text(found.ID) && listed.Timestamp == found.Timestamp
-				}); i >= 0 {
+				})
+				if i >= 0 {
 					present = append(present, part[i])
 				}
 			}

@@ -100,8 +100,8 @@ func checkSilentAddresses(ctx context.Context, nodes []cli.Node) error {
 		return ctx.Err() // an interrupted attempt shows nothing
 	}
 	m := nodes[i].Member.Data
-	return refuseRecovery("%s may be running: %s accepts connections, but does not respond; the node may be opening its store, or be frozen; "+
-		"check its host, and wait for the node or stop it permanently; "+
+	return refuseRecovery("%s may be running: %s accepts connections, but does not respond; "+
+		"the node may be opening its store, or be frozen; check its host, and wait for the node or stop it permanently; "+
 		"if a proxy or a port forward accepts the connections for a lost host, stop that proxy or remove the address from it, "+
 		"and repeat the command", m.Node, m.Admin)
 }

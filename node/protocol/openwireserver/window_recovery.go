@@ -79,6 +79,7 @@ func (c *conn) trackAnswer(receipt string) {
 		return
 	}
 	if ack, err := openwire.Decode([]byte(receipt[typeAt:])); err == nil {
-		c.stepRecovery(ack.(*openwire.ProducerAck).ProducerID, func(s *windowprobe.State, _ time.Time) windowprobe.Step { return s.Answer() })
+		id := ack.(*openwire.ProducerAck).ProducerID
+		c.stepRecovery(id, func(s *windowprobe.State, _ time.Time) windowprobe.Step { return s.Answer() })
 	}
 }
