@@ -47,7 +47,7 @@ const (
 func (r ForcedRecovery) Discards(end LogEnd) bool { return r.Loss != LossNone && r.End.before(end) }
 
 // LossSpan returns the time in which lost messages were confirmed, in the format of [FormatSpan]. The span ends with
-// the recovery, because partitioned nodes can confirm messages until then. It returns "" if the start is unknown.
+// the recovery, although removed nodes can confirm further messages. It returns "" if the start is unknown.
 func (r ForcedRecovery) LossSpan() string { return FormatSpan(r.LossSince, r.At) }
 
 // String names the recovery and states what it may have lost, as a phrase.
@@ -63,11 +63,14 @@ func (r ForcedRecovery) String() string {
 	if span := r.LossSpan(); span != "" {
 		risk = "messages confirmed " + span + " may be lost"
 	}
+	if len(r.Lost) > 0 {
+		risk += ", as are any that the removed nodes confirmed later"
+	}
 	switch r.Loss {
 	case LossNone:
 		return text + ": no confirmed message was lost"
 	case LossPossible:
-		return text + ": no loss is known, but " + risk
+		return text + ": no loss was known then, but " + risk
 	case LossKnown:
 		return text + ": it discarded newer records, so " + risk
 	}

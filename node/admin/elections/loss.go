@@ -58,7 +58,10 @@ func (r *recovery) summarize(newest record.LogEnd) adminapi.ForcedRecovery {
 func describeLoss(r adminapi.ForcedRecovery, newest record.LogEnd, down []string) string {
 	var span string
 	if r.LossSpan() != "" {
-		span = "\nAny lost message was confirmed " + r.LossSpan() + "."
+		span = "\nAny message that is lost so far was confirmed " + r.LossSpan() + "."
+	}
+	if len(r.Lost) > 0 && span != "" {
+		span += "\nIf the lost nodes still serve clients, all that they confirm later is lost too."
 	}
 	switch {
 	case r.Loss == adminapi.LossNone:

@@ -21,7 +21,8 @@ func TestOutageNamesItsForcedRecovery(t *testing.T) {
 		LossSince: atSecond(90),
 	}
 	const want = "forced recovery from the log of n2, without n1, n3: it discarded newer records, " +
-		"so messages confirmed between 2001-09-09 01:48:10 and 01:48:41 UTC (31s) may be lost"
+		"so messages confirmed between 2001-09-09 01:48:10 and 01:48:41 UTC (31s) may be lost, " +
+		"as are any that the removed nodes confirmed later"
 	survivor := periods{served(1, 0, 100, adminapi.EndSilent), served(2, 120, 200, adminapi.EndStop), served(3, 210, 300, "")}
 	for name, c := range map[string]struct {
 		records map[string]periods
