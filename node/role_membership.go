@@ -99,7 +99,8 @@ func (r *role) nodesToAdd(current election.Membership) []string {
 	var nodes []string
 	for _, m := range r.snap.Members {
 		_, isMember := current.Members[m.Data.Node]
-		if !isMember && m.Data.Replicas == r.Self.Replicas {
+		mayBeRevoked := slices.Contains(r.View.Cluster.Forced.Lost, m.Data.Node)
+		if !isMember && !mayBeRevoked && m.Data.Replicas == r.Self.Replicas {
 			nodes = append(nodes, m.Data.Node)
 		}
 	}

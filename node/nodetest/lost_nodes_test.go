@@ -172,9 +172,11 @@ func TestLostNodesReturnWithTheirOldDisks(t *testing.T) {
 
 		c.StartNodes(lost...)
 		for _, id := range lost {
-			c.AwaitEvent(id, adminapi.KindRefused, nil)
+			require.NotContains(t, c.AwaitEvent(id, adminapi.KindRefused, nil).Text, "member add", "its certificate is revoked")
 			require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "quarantined")
 		}
+		batontest.AdvanceClock(time.Second)
+		require.Contains(t, c.Status(survivor).SizeMismatch.Advice, "member add NODE...")
 		require.Equal(t, survivor, c.Leader())
 		require.Equal(t, epoch, c.Status(survivor).Epoch)
 
