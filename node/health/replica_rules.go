@@ -306,7 +306,7 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 	case s.State == adminapi.StateCatchingUp && link.CatchUp != nil: // only the leader knows whether the lag shrinks
 		return "is " + link.DisplayState()
 	case s.State != adminapi.StateInSync:
-		return "is " + s.State
+		return "is " + cmp.Or(s.State, "connecting to the leader")
 	case link.Node != "" && link.State != adminapi.StateInSync:
 		return fmt.Sprintf("is %s according to leader %s", link.DisplayState(), leader.Node)
 	}

@@ -91,3 +91,14 @@ func TestClosedPortsBesideAStartingNodeShowAnOutage(t *testing.T) {
 	require.Equal(t, health.Inquorate, h.Condition)
 	require.Contains(t, h.Problems[0].Remedy, "Start or reconnect n2 or n3.")
 }
+
+// A follower has no state until it has connected to its leader.
+func TestFollowerWithoutAStateIsDescribed(t *testing.T) {
+	nodes := healthyNodes(3)
+	follower := nodes[2].Status
+	follower.State = ""
+	follower.Link = nil
+	nodes[0].Status.Followers = nodes[0].Status.Followers[:1]
+	h := health.Find(health.Cluster{Nodes: nodes})
+	require.Contains(t, h.Problems[0].Cause, "it is connecting to the leader")
+}

@@ -297,7 +297,7 @@ func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, in
 	}
 	if len(quarantined) > 0 {
 		result["quarantined"] = filepath.Join(cfg.Dir, quarantined[len(quarantined)-1])
-		text = fmt.Sprintf("The corrupt log is quarantined in %s.\n%s", result["quarantined"], text)
+		text = fmt.Sprintf("The original log is quarantined in %s.\n%s", result["quarantined"], text)
 	}
 	return cli.Printf(cmd, result, "%s\n", text)
 }
