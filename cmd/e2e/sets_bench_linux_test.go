@@ -94,7 +94,7 @@ func (r setRun) timeMessageSets(n int) {
 	r.action("move", operation.Move(operation.Messages{Queues: []string{"new"}}, "all"), "moved %d messages", n)
 	all := operation.Messages{Queues: []string{"all"}}
 	saved := r.action("save", withoutPreview(operation.Export(all, create)), "%d messages", n).Saved
-	r.action("load", operation.Load(saved, r), "loaded %d messages", n)
+	r.action("load", operation.Load(saved[0], r), "loaded %d messages", n)
 	all.Filter.Text = "xxx"
 	r.action("purge-text", operation.Purge(all), "deleted %d messages", 2*n)
 
