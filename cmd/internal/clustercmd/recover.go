@@ -252,6 +252,9 @@ const recoveryPollInterval = 100 * time.Millisecond
 // It is longer than the session timeout of a dead node.
 const settleTimeout = 45 * time.Second
 
+// startTimeout is how long to wait for a member that is opening its store. A small store opens sooner.
+const startTimeout = 3 * time.Second
+
 // discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished
 // reading its quarantined logs. It does not wait for the lost nodes.
 // It fails if a node remains unreachable for settleTimeout, or if ctx ends first.
@@ -262,7 +265,7 @@ func discoverUntilReady(ctx context.Context, target cli.Target, lost []string) (
 		if err != nil {
 			return cluster, err
 		}
-		canWait, notReady := checkRecoveryReady(cluster, lost, time.Since(start) > settleTimeout)
+		canWait, notReady := checkRecoveryReady(cluster, lost, time.Since(start))
 		if !canWait || !sleep.For(ctx, recoveryPollInterval) {
 			return cluster, notReady
 		}
@@ -270,8 +273,8 @@ func discoverUntilReady(ctx context.Context, target cli.Target, lost []string) (
 }
 
 // checkRecoveryReady returns an error if the log of a running node cannot be checked yet. canWait is true
-// only with an error that may be temporary. If settled is true, an unreachable node is a permanent failure.
-func checkRecoveryReady(cluster cli.Cluster, lost []string, settled bool) (canWait bool, notReady error) {
+// only with an error that may be temporary. waited is the time since the first check.
+func checkRecoveryReady(cluster cli.Cluster, lost []string, waited time.Duration) (canWait bool, notReady error) {
 	for _, n := range cluster.Nodes {
 		id := n.Member.Data.Node
 		responds := slices.ContainsFunc(cluster.Nodes, func(other cli.Node) bool {
@@ -279,15 +282,17 @@ func checkRecoveryReady(cluster cli.Cluster, lost []string, settled bool) (canWa
 		})
 		hasSession := n.Member.Eid != ""
 		switch {
-		case slices.Contains(lost, id), n.Startup() != nil: // see checkLostNodes and checkStartingMembers
+		case slices.Contains(lost, id), n.Startup() != nil && waited > startTimeout: // see checkLostNodes and checkStartingMembers
 			continue
+		case n.Startup() != nil:
+			notReady = refuseRecovery("%s; wait until it has started", n.Startup())
 		case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 			return false, n.Err
 		case !hasSession && n.Err != nil: // the node that plans the recovery checks for missing nodes
 			continue
 		case !responds && id != "":
 			notReady = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
-			if settled {
+			if waited > settleTimeout {
 				return false, notReady
 			}
 		case n.Err == nil && !n.Status.Storage.Surveyed:

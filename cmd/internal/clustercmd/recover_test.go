@@ -112,23 +112,27 @@ func TestRecoveryWaitsForTheLogOfEachRunningNode(t *testing.T) {
 	survivor := cli.Node{Member: group.Member{Eid: "1", Data: group.MemberData{Node: "n1"}}, Status: adminapi.Status{Node: "n1"}}
 	survivor.Status.Storage.Surveyed = true
 	silent := member("2", context.DeadlineExceeded, false)
+	starting := member("", &adminapi.Error{Code: adminapi.CodeStarting, Startup: &adminapi.Startup{Node: "n2"}}, false)
 	for name, x := range map[string]struct {
-		nodes            []cli.Node
-		lost             []string
-		settled, canWait bool
-		want             string
+		nodes   []cli.Node
+		lost    []string
+		waited  time.Duration
+		canWait bool
+		want    string
 	}{
-		"ready":           {nodes: []cli.Node{member("2", nil, true)}, want: "<nil>"},
-		"reading":         {nodes: []cli.Node{member("2", nil, false)}, canWait: true, want: "still reading"},
-		"without session": {nodes: []cli.Node{member("", nil, false)}, canWait: true, want: "still reading"},
-		"stopped":         {nodes: []cli.Node{member("", context.DeadlineExceeded, false)}, want: "<nil>"},
-		"silent":          {nodes: []cli.Node{silent}, canWait: true, want: "running but unreachable"},
-		"silent for long": {nodes: []cli.Node{silent}, settled: true, want: "running but unreachable"},
-		"restarted":       {nodes: []cli.Node{silent, member("3", nil, true)}, want: "<nil>"},
-		"lost":            {nodes: []cli.Node{silent}, lost: []string{"n2"}, want: "<nil>"},
-		"untrusted":       {nodes: []cli.Node{member("", adminapi.ErrCredentialsWithheld, false)}, want: "not encrypted"},
+		"ready":             {nodes: []cli.Node{member("2", nil, true)}, want: "<nil>"},
+		"reading":           {nodes: []cli.Node{member("2", nil, false)}, canWait: true, want: "still reading"},
+		"without session":   {nodes: []cli.Node{member("", nil, false)}, canWait: true, want: "still reading"},
+		"stopped":           {nodes: []cli.Node{member("", context.DeadlineExceeded, false)}, want: "<nil>"},
+		"silent":            {nodes: []cli.Node{silent}, canWait: true, want: "running but unreachable"},
+		"silent for long":   {nodes: []cli.Node{silent}, waited: settleTimeout + 1, want: "running but unreachable"},
+		"starting":          {nodes: []cli.Node{starting}, canWait: true, want: "n2 is starting"},
+		"starting for long": {nodes: []cli.Node{starting}, waited: startTimeout + 1, want: "<nil>"},
+		"restarted":         {nodes: []cli.Node{silent, member("3", nil, true)}, want: "<nil>"},
+		"lost":              {nodes: []cli.Node{silent}, lost: []string{"n2"}, want: "<nil>"},
+		"untrusted":         {nodes: []cli.Node{member("", adminapi.ErrCredentialsWithheld, false)}, want: "not encrypted"},
 	} {
-		canWait, err := checkRecoveryReady(cli.Cluster{Nodes: append(x.nodes, survivor)}, x.lost, x.settled)
+		canWait, err := checkRecoveryReady(cli.Cluster{Nodes: append(x.nodes, survivor)}, x.lost, x.waited)
 		require.Equal(t, x.canWait, canWait, name)
 		require.Contains(t, fmt.Sprint(err), x.want, name)
 	}
