@@ -351,7 +351,9 @@ func TestRemoveDurable(t *testing.T) {
 		Selector:    "a = 1",
 		NoLocal:     true,
 		Queue:       name,
+		Generation:  list[0].Generation,
 	}, list[0])
+	require.Less(t, list[0].Generation, list[1].Generation)
 	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x", 0), broker.ErrNoSubscription)
 
 	batch = record.NewBatch(100)

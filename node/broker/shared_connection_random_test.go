@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,8 +19,9 @@ import (
 )
 
 // Random applications share one connection between an asynchronous producer and a slower consumer of the same queue,
-// while the store or the queue is full and the leader changes. Each application continues or gets an error, and one
-// with a window gets none. No message is lost or dead-lettered, and the store and the queues stay within their bounds.
+// while the store or the queue is full and the leader changes. An application with a window continues without an error.
+// One without a window can also get an error, or wait if it has no time limit and a close would discard unread sends.
+// No message is lost or dead-lettered, and the store and the queues stay within their bounds.
 func TestRandomSharedConnectionsDrain(t *testing.T) {
 	seed := batontest.Seed(t)
 	runs := 300 / batontest.ExhaustiveStride(5)
@@ -58,11 +60,12 @@ type sharedApplication struct {
 	queue    string
 	conn     *consumer
 	sub      *broker.Subscription
-	frames   chan func() // what the client has written, and the broker has not read
-	unsent   []string    // jobs that the producer has not sent on this connection
-	unacked  []string    // receipts that fill the window
-	awaited  string      // the receipt that blocks the consumer, or ""
-	then     func()      // runs after that receipt
+	frames   chan func()  // what the client has written, and the broker has not read
+	paused   *atomic.Bool // flow control has stopped the reading of frames
+	unsent   []string     // jobs that the producer has not sent on this connection
+	unacked  []string     // receipts that fill the window
+	awaited  string       // the receipt that blocks the consumer, or ""
+	then     func()       // runs after that receipt
 	finished map[string]bool
 }
 
@@ -72,6 +75,7 @@ type sharedRun struct {
 	log          *brokertest.Log
 	b            *broker.Broker
 	limit        func(*broker.Config)
+	waitsForEver bool
 	storeBound   uint64
 	depthBound   func(*sharedApplication) int
 	applications []*sharedApplication
@@ -103,6 +107,7 @@ func newSharedRun(t *testing.T, rng *rand.Rand) *sharedRun {
 		r.storeBound = sharedStoreBytes*12/10 + uint64(2*windows+4)*sharedRecordMax
 	} else {
 		r.limit = limited(policy.Limits{Messages: sharedQueueLimit, Wait: policy.Unlimited})
+		r.waitsForEver = true
 		r.depthBound = func(a *sharedApplication) int { return sharedQueueLimit + 2*(a.Prefetch+a.Window) + sharedListMax }
 	}
 	return r
@@ -126,7 +131,7 @@ func (r *sharedRun) run() {
 		if step == failOverAt {
 			r.failOver()
 		}
-		if r.step() {
+		if r.step() || (idle > 35*time.Second && r.restartBlocked()) {
 			idle = 0
 		} else {
 			idle += time.Second
@@ -178,7 +183,19 @@ func (r *sharedRun) failOver() {
 	}
 }
 
-// restartWithWindow restarts an application that has received an error.
+// restartBlocked restarts the applications without a window that the broker keeps waiting, and reports whether there were any.
+func (r *sharedRun) restartBlocked() (found bool) {
+	for _, a := range r.applications {
+		if r.waitsForEver && a.Window == 0 && a.paused.Load() {
+			a.conn.sess.Unsubscribe(a.sub) // an orderly stop is no failed delivery
+			r.restartWithWindow(a)
+			found = true
+		}
+	}
+	return found
+}
+
+// restartWithWindow restarts an application that has stopped.
 func (r *sharedRun) restartWithWindow(a *sharedApplication) {
 	a.conn.sess.Abort()
 	synctest.Wait()
@@ -199,6 +216,8 @@ func (r *sharedRun) connect(a *sharedApplication) {
 	frames := make(chan func(), 10*sharedJobs)
 	a.conn = conn
 	a.frames = frames
+	paused := &atomic.Bool{}
+	a.paused = paused
 	a.sub = conn.subscribe(r.t, a.queue, broker.Individual, a.Prefetch)
 	a.unacked = nil
 	a.awaited = ""
@@ -206,9 +225,11 @@ func (r *sharedRun) connect(a *sharedApplication) {
 	go func() {
 		for handle := range frames {
 			handle()
+			paused.Store(true)
 			if conn.sess.Flush() != nil || conn.awaitRoom() != nil {
 				return
 			}
+			paused.Store(false)
 		}
 	}()
 }
