@@ -118,7 +118,8 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	case refusedNoSlot:
 		if slices.Contains(c.Forced.Lost, s.Node) && s.ClusterID == c.ID {
 			return refuse("%s is not a cluster member (members: %s), because a forced recovery has removed it; "+
-				"keep its disk for a rescue, and see: baton help disaster-recovery/return-to-three-hosts", s.Node, joinIDs(c.Members)), false
+				"keep its disk for a rescue, and see: baton help disaster-recovery/return-to-three-hosts",
+				s.Node, joinIDs(c.Members)), false
 		}
 		return refuse(
 			"%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
