@@ -55,7 +55,7 @@ func TestDefaultLimitsFitTheMemory(t *testing.T) {
 		for memory := int64(MemoryMin); memory < 1<<41; memory += memory / 199 {
 			l := Limits{Memory: memory}.Like(like)
 			require.Empty(t, l.validate(), "%d bytes", memory)
-			require.Empty(t, l.memoryWarnings(), "%d bytes", memory)
+			require.Empty(t, l.memoryWarnings(DefaultDedupCount), "%d bytes", memory)
 
 			s, b := l.Server, l.Broker
 			shares := s.BodyMemory + s.OutputMemory + b.MemoryBytes + b.ReplyBytes + b.ConnectionBytes + b.BatchReserve +
@@ -116,4 +116,11 @@ func TestDeduplicationLimitsCoverAFailover(t *testing.T) {
 	require.Equal(t, 40*time.Second, Config{SessionTimeout: 30 * time.Second}.ResendTime())
 	require.Equal(t, 48*time.Second, Config{ElectionTimeout: 10 * time.Second}.ResendTime())
 	require.Equal(t, 14*time.Second, Config{SessionTimeout: time.Second, QuorumTimeout: time.Second}.ResendTime())
+}
+
+func TestDeduplicationIDsCountAsClientMemory(t *testing.T) {
+	cfg := Config{Limits: Limits{Memory: 16 << 30}, DedupCount: 10_000_000}
+	require.Empty(t, cfg.Warnings())
+	cfg.Limits.Memory = 1 << 30
+	require.Contains(t, strings.Join(cfg.Warnings(), "\n"), "dedup-count")
 }

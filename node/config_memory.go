@@ -7,6 +7,7 @@ import (
 	"baton/node/broker"
 	"baton/node/pkg/bytesize"
 	"baton/node/protocol/connector"
+	"baton/store/index"
 )
 
 // This file divides Limits.Memory. Clients may use 90/128 of it. The remainder is for the log
@@ -155,19 +156,19 @@ func (l Limits) validateMemory() (errs []error) {
 }
 
 // memoryWarnings describes the valid settings with which clients can exhaust the memory of the node. The
-// defaults must already be applied.
-func (l Limits) memoryWarnings() (warnings []string) {
+// defaults must already be applied. The default number of deduplication IDs is part of the memory of the index.
+func (l Limits) memoryWarnings(dedupCount int64) (warnings []string) {
 	if l.HostMemory > 0 && l.Memory > l.HostMemory {
 		warnings = append(warnings, fmt.Sprintf(
 			"memory is %s, but the host or container has only %s, so the system can kill the node; lower memory, or give the node more",
 			bytesize.Format(l.Memory), bytesize.Format(roundDownToMiB(l.HostMemory))))
 	}
-	allowed := l.clientMemory()
+	allowed := l.clientMemory() + objectBytes(int(max(dedupCount-DefaultDedupCount, 0)), index.IDMemory)
 	available := l.Memory / memoryParts * clientParts
 	if allowed > available {
 		warnings = append(warnings, fmt.Sprintf(
 			"the limits allow clients to use %dMiB, but memory (%s) leaves them only %dMiB; raise memory, or lower max-connections, "+
-				"max-queues, max-consumers, max-durable-subscriptions, max-body or max-transaction-size",
+				"max-queues, max-consumers, max-durable-subscriptions, max-body, max-transaction-size or dedup-count",
 			allowed>>20, bytesize.Format(l.Memory), available>>20))
 	}
 	return warnings

@@ -132,7 +132,6 @@ func (c *changeSet) copyPublishedState() {
 	defer ix.mu.RUnlock()
 	c.state = ix.mu.state
 	c.start = ix.mu.start
-	c.forgotten = ix.mu.forgotten
 	c.skips = ix.mu.skips
 	c.paused = ix.mu.paused
 }
@@ -182,10 +181,9 @@ type changeSet struct {
 	body   sharedSend                    // latest shared body of the current batch
 	bodies map[record.Position]bodyUsage // changed reference counts, by position of the shared body
 
-	forgotten   record.Position            // deduplication IDs below this position have expired
 	newIDs      []dedupEntry               // new deduplication IDs in ascending position order
 	idPositions map[string]record.Position // positions of the new deduplication IDs
-	expiredIDs  []dedupEntry               // expired deduplication IDs that are in the database
+	expiredIDs  []dedupEntry               // published deduplication IDs that have expired
 
 	registrations map[string]*record.Record // changed registrations by database key; nil marks a release
 }

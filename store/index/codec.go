@@ -8,9 +8,12 @@ import (
 	"baton/store/record"
 )
 
-// stateFormat is the version of the index format. An index of any other version is rebuilt from the
-// log.
-const stateFormat = 10
+// stateFormat is the version of the index format. An index of another version is rebuilt from the log, except one of
+// singleIDFormat. Its deduplication IDs keep their keys until they expire.
+const (
+	stateFormat    = 11
+	singleIDFormat = 10
+)
 
 // A FormatError is the format of an index that another version of Baton has written. It matches [ErrCorrupt],
 // so that the index is rebuilt from the log.
@@ -33,7 +36,7 @@ const (
 	prefixQueue        = 'q'
 	prefixRegistration = 'r'
 	prefixSpan         = 's'
-	prefixID           = 'u'
+	prefixID           = 'u' // only singleIDFormat writes it
 	prefixNoOp         = 'v'
 	prefixDeadline     = 'x'
 )
@@ -80,14 +83,14 @@ func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
 	b = appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain)
 	b = appendUvarints(b, s.queues, s.deleted, uint64(s.floor))
-	return appendUvarints(b, s.ids, s.idBytes, s.ignored, s.sends.ids, s.sends.bytes)
+	return appendUvarints(b, s.ids, s.idBytes, s.ignored, s.sends.ids, s.sends.bytes, uint64(s.forgotten))
 }
 
 // decodeState decodes the index state. It reports an unknown format as a [FormatError].
 func decodeState(value []byte) (state, error) {
 	d := fieldReader{b: value}
 	format := d.nextUvarint()
-	if d.err == nil && format != stateFormat {
+	if d.err == nil && format != stateFormat && format != singleIDFormat {
 		return state{}, FormatError(format)
 	}
 	s := state{
@@ -101,6 +104,9 @@ func decodeState(value []byte) (state, error) {
 		idBytes: d.nextUvarint(),
 		ignored: d.nextUvarint(),
 		sends:   sendCounters{ids: d.nextUvarint(), bytes: d.nextUvarint()},
+	}
+	if format == stateFormat {
+		s.forgotten = record.Position(d.nextUvarint())
 	}
 	return s, d.finishValue("state")
 }

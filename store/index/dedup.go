@@ -1,15 +1,9 @@
 package index
 
 import (
-	"encoding/binary"
-	"errors"
+	"cmp"
 	"fmt"
-	"hash/maphash"
-
-	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/iterator"
-	"github.com/syndtr/goleveldb/leveldb/opt"
-	"github.com/syndtr/goleveldb/leveldb/util"
+	"slices"
 
 	"baton/store/record"
 )
@@ -33,43 +27,6 @@ type sendCounters struct {
 
 func (c sendCounters) minus(d sendCounters) sendCounters {
 	return sendCounters{c.ids - d.ids, c.bytes - d.bytes}
-}
-
-// idKey returns the database key for looking up a deduplication ID by value.
-func idKey(id string) []byte {
-	key := make([]byte, 0, 1+len(id))
-	key = append(key, prefixID)
-	return append(key, id...)
-}
-
-// orderKey returns the database key that orders deduplication IDs by log position.
-func orderKey(at record.Position) []byte {
-	return binary.BigEndian.AppendUint64([]byte{prefixIDOrder}, uint64(at))
-}
-
-func (entry dedupEntry) encode() []byte {
-	b := binary.AppendVarint(make([]byte, 0, 24+len(entry.id)), entry.time)
-	b = appendUvarints(b, entry.sends.ids, entry.sends.bytes)
-	return append(b, entry.id...)
-}
-
-func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
-	if len(key) != positionKeySize {
-		return dedupEntry{}, fmt.Errorf("%w: invalid deduplication key of %d bytes", ErrCorrupt, len(key))
-	}
-	d := fieldReader{b: value}
-	entry := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
-	entry.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
-	entry.id = string(d.b) // the ID takes the rest of the value
-	d.b = nil
-	return entry, d.finishValue("id")
-}
-
-// unwrittenIDs holds the deduplication IDs that are not yet in the database. IDs below
-// Index.mu.forgotten have expired, even if they are still stored here or in the database.
-type unwrittenIDs struct {
-	list []dedupEntry               // ascending by position; readers keep subslices of it
-	at   map[string]record.Position // position of each ID
 }
 
 // deduplicateSend reports whether the send in the given enqueue record or shared body is a duplicate. If
@@ -129,36 +86,52 @@ func (c *changeSet) retainID(entry dedupEntry) (known bool, err error) {
 
 // idPosition returns the position of a deduplication ID, or 0 if the ID is not retained.
 func (c *changeSet) idPosition(id string) (record.Position, error) {
-	ix := c.ix
-	unwrittenAt := max(c.idPositions[id], ix.mu.newIDs.at[id]) // 0 if neither map has the ID
-	if unwrittenAt > 0 && unwrittenAt >= c.forgotten {
-		return unwrittenAt, nil
+	if at := c.idPositions[id]; at != 0 && at >= c.forgotten {
+		return at, nil
 	}
-	if !ix.filter.mayContain(id) {
-		return 0, nil
+	for at := range c.ix.mu.idTable.candidates(id) {
+		if at < c.forgotten { // the table keeps the IDs that this change set has expired
+			continue
+		}
+		found, err := c.ix.idAt(at)
+		if err != nil {
+			return 0, err
+		}
+		if found == id {
+			return at, nil
+		}
 	}
-	at, err := writtenID(ix.mu.db, idKey(id))
-	if err != nil {
-		return 0, err
-	}
-	if at < c.forgotten { // the database may still hold an expired ID
-		return 0, nil
-	}
-	return at, nil
+	return 0, nil
 }
 
-// writtenID returns the position that the database stores for a deduplication ID, or 0.
-func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
-	value, err := db.Get(key, nil)
-	if errors.Is(err, leveldb.ErrNotFound) {
-		return 0, nil
+// readAheadIDs is the number of deduplication IDs that a lookup reads from the database. Duplicates usually arrive in
+// the order of their first sends.
+const readAheadIDs = 32
+
+// idAt returns the retained deduplication ID at a position. Only Apply may call it.
+func (ix *Index) idAt(at record.Position) (string, error) {
+	for _, ids := range [][]dedupEntry{ix.mu.newIDs, ix.readIDs} {
+		if i, found := searchIDs(ids, at); found {
+			return ids[i].id, nil
+		}
 	}
+	ix.readIDs = ix.readIDs[:0]
+	err := writtenIDs(ix.mu.db, at, func(entry dedupEntry) bool {
+		ix.readIDs = append(ix.readIDs, entry)
+		return len(ix.readIDs) < readAheadIDs
+	})
 	if err != nil {
-		return 0, classifyError(err)
+		return "", err
 	}
-	d := fieldReader{b: value}
-	at := record.Position(d.nextUvarint())
-	return at, d.finishValue("position of a deduplication ID")
+	if len(ix.readIDs) == 0 || ix.readIDs[0].at != at {
+		return "", fmt.Errorf("%w: the deduplication ID at position %d is missing", ErrCorrupt, at)
+	}
+	return ix.readIDs[0].id, nil
+}
+
+// searchIDs returns the index of the first ID at or above a position, and reports whether it is at that position.
+func searchIDs(ids []dedupEntry, at record.Position) (int, bool) {
+	return slices.BinarySearchFunc(ids, at, func(entry dedupEntry, at record.Position) int { return cmp.Compare(entry.at, at) })
 }
 
 // applyForget expires the deduplication IDs below the position in a Forget record.
@@ -172,20 +145,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 		return nil
 	}
 
-	// Subtract the expired IDs that are not yet written to the database.
-	subtractExpired := func(ids []dedupEntry) {
-		for _, entry := range ids {
-			if entry.at >= c.forgotten && entry.at < below {
-				c.state.ids--
-				c.state.idBytes -= uint64(len(entry.id))
-			}
-		}
-	}
-	subtractExpired(c.newIDs)
-	subtractExpired(c.ix.mu.newIDs.list)
-
-	// Subtract the expired IDs in the database, and collect them for deletion.
-	err = c.ix.writtenIDs(nil, c.forgotten, func(entry dedupEntry) bool { // nil reads the database without a snapshot
+	expire := func(entry dedupEntry) bool {
 		if entry.at >= below {
 			return false
 		}
@@ -193,16 +153,30 @@ func (c *changeSet) applyForget(r record.Record) error {
 		c.state.ids--
 		c.state.idBytes -= uint64(len(entry.id))
 		return true
-	})
+	}
+	if err := c.ix.idsFrom(c.forgotten, expire); err != nil {
+		return err
+	}
+	first, _ := searchIDs(c.newIDs, below)
+	for _, entry := range c.newIDs[:first] {
+		c.state.ids--
+		c.state.idBytes -= uint64(len(entry.id))
+	}
+	c.newIDs = c.newIDs[first:]
 	c.forgotten = below
-	return err
+	return nil
 }
 
-// loadFilter fills the Bloom filter with all retained deduplication IDs.
-func (ix *Index) loadFilter() error {
-	ix.filter.seed = maphash.MakeSeed()
+// loadIDs fills the table with all retained deduplication IDs.
+func (ix *Index) loadIDs() error {
+	published := &ix.mu
+	published.idTable = newIDTable(int(published.ids))
 	return ix.idsFrom(0, func(entry dedupEntry) bool {
-		ix.filter.add(entry.id, entry.at)
+		if published.idTable.count == 0 {
+			published.forgotten = entry.at // format 10 does not store this bound, which lets scans skip deleted keys
+			ix.deletedBelow = entry.at
+		}
+		published.idTable.add(entry)
 		return true
 	})
 }
@@ -210,89 +184,43 @@ func (ix *Index) loadFilter() error {
 // publishIDs publishes the new and expired deduplication IDs. The caller holds Index.mu.
 func (c *changeSet) publishIDs() {
 	published := &c.ix.mu
-	if published.forgotten < c.forgotten {
-		published.forgotten = c.forgotten
-		c.ix.filter.dropBelow(c.forgotten)
-		kept := published.newIDs.list
-		for len(kept) > 0 && kept[0].at < c.forgotten {
-			kept = kept[1:]
-		}
-		published.newIDs.list = kept
-		c.ix.changed.ids = append(c.ix.changed.ids, c.expiredIDs...)
+	for _, entry := range c.expiredIDs {
+		published.idTable.remove(entry)
 	}
 	for _, entry := range c.newIDs {
-		if entry.at >= c.forgotten {
-			c.ix.filter.add(entry.id, entry.at)
-			published.newIDs.list = append(published.newIDs.list, entry)
-			published.newIDs.at[entry.id] = entry.at
-		}
+		published.idTable.add(entry)
 	}
-}
-
-// putIDs adds the unwritten changes to deduplication IDs to a database batch.
-func (ix *Index) putIDs(kv *leveldb.Batch) {
-	for _, entry := range ix.changed.ids {
-		kv.Delete(idKey(entry.id))
-		kv.Delete(orderKey(entry.at))
-	}
-	for _, entry := range ix.mu.newIDs.list {
-		kv.Put(idKey(entry.id), binary.AppendUvarint(nil, uint64(entry.at)))
-		kv.Put(orderKey(entry.at), entry.encode())
-	}
+	first, _ := searchIDs(published.newIDs, c.forgotten)
+	published.newIDs = append(published.newIDs[first:], c.newIDs...)
+	c.ix.changed.expiredIDs += len(c.expiredIDs)
 }
 
 // idsFrom calls yield for each retained deduplication ID, in log order from the given position. It
 // stops when yield returns false.
 func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) error {
 	ix.mu.RLock()
-	from = max(from, ix.mu.forgotten, record.Position(ix.oldestID.Load()))
-	unwritten := ix.mu.newIDs.list
-	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so no ID is missed or repeated
+	from = max(from, ix.mu.forgotten)
+	unwritten := ix.mu.newIDs
+	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so no ID is missed
 	ix.mu.RUnlock()
 	if err != nil {
 		return fmt.Errorf("scan deduplication IDs: %w", err)
 	}
 	defer snap.Release()
 	more := true
-	err = ix.writtenIDs(snap, from, func(entry dedupEntry) bool {
+	err = writtenIDs(snap, from, func(entry dedupEntry) bool {
+		from = entry.at + 1 // during a database write, an ID can be both written and unwritten
 		more = yield(entry)
 		return more
 	})
-	if err != nil {
+	if err != nil || !more {
 		return err
 	}
-	if !more {
-		return nil
-	}
-	for _, entry := range unwritten {
-		if entry.at >= from && !yield(entry) {
+	first, _ := searchIDs(unwritten, from)
+	for _, entry := range unwritten[first:] {
+		if !yield(entry) {
 			break
 		}
-	}
-	return nil
-}
-
-// writtenIDs is like idsFrom, but reads only the database. A nil snap reads the current state.
-func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield func(dedupEntry) bool) error {
-	keys := &util.Range{Start: orderKey(from), Limit: prefixEnd(prefixIDOrder)}
-	var it iterator.Iterator
-	if snap != nil {
-		it = snap.NewIterator(keys, &opt.ReadOptions{DontFillCache: true})
-	} else {
-		it = ix.mu.db.NewIterator(keys, &opt.ReadOptions{DontFillCache: true})
-	}
-	defer it.Release()
-	for it.Next() {
-		entry, err := decodeDedupEntry(it.Key(), it.Value())
-		if err != nil {
-			return err
-		}
-		if !yield(entry) {
-			return nil
-		}
-	}
-	if err := it.Error(); err != nil {
-		return fmt.Errorf("scan deduplication IDs: %w", classifyError(err))
 	}
 	return nil
 }
@@ -315,7 +243,7 @@ func (ix *Index) DedupBytes() uint64 {
 }
 
 // OldestDedupID returns the position of the oldest retained deduplication ID. ok is false if there
-// is none. The result never decreases, so each call resumes from the previous result.
+// is none.
 func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 	if ix.DedupIDs() == 0 {
 		return 0, false, nil
@@ -325,19 +253,5 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 		ok = true
 		return false
 	})
-	if ok {
-		ix.raiseOldestID(at)
-	}
 	return at, ok, err
-}
-
-// raiseOldestID raises the lower bound for the position of the oldest deduplication ID, so that
-// later scans skip the database's tombstones.
-func (ix *Index) raiseOldestID(at record.Position) {
-	for {
-		current := ix.oldestID.Load()
-		if current >= uint64(at) || ix.oldestID.CompareAndSwap(current, uint64(at)) {
-			return
-		}
-	}
 }

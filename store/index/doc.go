@@ -17,9 +17,7 @@
 //	'b' position (8)                live references and size of the shared body at position
 //	'x' deadline (8) body (8)       empty; orders messages by deadline. body is the position
 //	    queue ID (8) sequence (8)   of the shared body minus 1, or 2^64-1 for a plain record
-//	'u' deduplication ID            position of the record that introduced or moved the ID
-//	'o' position (8)                time (zigzag), the send counters at that time, then the
-//	                                ID; orders deduplication IDs by position
+//	'o' position (8) 0 (1)          page of deduplication IDs, of which the last is at position
 //	'c' client ID length,           position and record body of a durable subscription
 //	    client ID, name
 //	'r' record type (1) ID          record type, position and record body of a note or
@@ -33,7 +31,8 @@
 //	'm' "state"                     format, applied position, epoch, running hash, queue
 //	                                IDs assigned, deleted queues, sequence floor,
 //	                                deduplication IDs and their total length, ignored
-//	                                acknowledgements, and the send counters: IDs and bytes
+//	                                acknowledgements, the send counters (IDs and bytes), and
+//	                                the position below which IDs have expired
 //	'm' "epoch"                     epoch and body of the last epoch-start record
 //	'm' "trim"                      the Trim that the index was initialized with
 //	'm' "write"                     empty; marks the first write
@@ -45,6 +44,12 @@
 // previous record, and the differences of its size and Entry.Stored from the previous message. If its
 // second bit is set, two uvarints follow: the deadline, and the redelivery count plus 2^32 times
 // the distance to the shared body. Empty blocks are deleted.
+//
+// A page holds about 4 KiB of IDs in log order. Each ID has four differences from the previous one:
+// the time (zigzag), the two send counters and the position. Its length and its text follow.
+//
+// Format 10 lacks the last field of the state, and has two keys for each ID. 'o' position (8) holds the
+// time, the send counters and the text. 'u' text holds the position, and is never read.
 //
 // # Trimmed logs
 //
@@ -97,6 +102,9 @@
 // The index compares whole IDs, which include the user and the destination; see
 // [record.ScopeDedupID]. A second send with the same ID is counted and dropped in all of its queues,
 // and its producer receives a normal confirmation.
+//
+// A table in memory maps the hash of each retained ID to its position; see [IDMemory]. A new ID thus needs
+// no database read. A known hash counts as a duplicate only if the ID at that position is equal.
 //
 // Retention keeps every segment that contains a retained ID, so a Base need not store IDs. The leader
 // expires IDs with Forget records; see [DedupWindow]. References can fill the log a hundred times

@@ -78,15 +78,23 @@ func TestKeyFormats(t *testing.T) {
 func TestValueFormats(t *testing.T) {
 	s := state{applied: 1, epoch: 2, chain: 3, queues: 4, deleted: 5, floor: 6, ids: 7, idBytes: 8, ignored: 9}
 	s.sends = sendCounters{ids: 10, bytes: 11}
-	requireFormat(t, s, state.encode, decodeState, batontest.Hex(t, "0a 01 02 03 04 05 06 07 08 09 0a 0b"))
+	s.forgotten = 12
+	requireFormat(t, s, state.encode, decodeState, batontest.Hex(t, "0b 01 02 03 04 05 06 07 08 09 0a 0b 0c"))
 
 	info := &QueueInfo{Name: "q", ID: 1, Next: 2, Head: 3, Depth: 4, Bytes: 5, Enqueued: 6, Acked: 7, Duplicates: 8}
 	decodeInfo := func(b []byte) (*QueueInfo, error) { return decodeQueue("q", b) }
 	requireFormat(t, info, (*QueueInfo).encode, decodeInfo, batontest.Hex(t, "01 02 03 04 05 06 07 08"))
 
-	entry := dedupEntry{at: 1, time: 2, sends: sendCounters{ids: 5, bytes: 6}, id: "a"}
-	decodeEntry := func(b []byte) (dedupEntry, error) { return decodeDedupEntry(orderKey(1), b) }
-	requireFormat(t, entry, dedupEntry.encode, decodeEntry, batontest.Hex(t, "04 05 06 61"))
+	page := []dedupEntry{
+		{at: 1, time: 2, sends: sendCounters{ids: 5, bytes: 6}, id: "a"},
+		{at: 4, time: 1, sends: sendCounters{ids: 6, bytes: 8}, id: "bc"},
+	}
+	encode := func(page []dedupEntry) []byte {
+		_, value, _ := encodePage(page)
+		return value
+	}
+	decode := func(b []byte) ([]dedupEntry, error) { return decodePage(nil, append(orderKey(4), 0), b) }
+	requireFormat(t, page, encode, decode, batontest.Hex(t, "04 05 06 01 01 61", "01 01 02 03 02 6263"))
 
 	subscription := Subscription{Subscribe: record.Subscribe{ClientID: "a", Name: "b"}, Position: 2}
 	requireFormat(t, subscription, Subscription.encode, decodeSubscription, batontest.Hex(t, "02 01610162000000"))
@@ -136,7 +144,7 @@ func TestDatabaseFormat(t *testing.T) {
 		{"skipped batch", "6b 0000000000000200 0000000000000004 00000005", "8006"},
 		{"registration", "72 0f 65", "0f 8d01 0165016600"},
 		{"segment", "73 0000000000000000", "01 29"},
-		{"deduplication ID", "75 64", "4e"},
+		{"deduplication IDs", "6f 000000000000004e 00", "02 01 15 4e 01 64"},
 		{"no-op record", "76 0000000000000077", "4e"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -92,6 +92,8 @@ type state struct {
 	idBytes uint64          // total length of those IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 	sends   sendCounters
+	// forgotten is the position below which all deduplication IDs have expired. The database may still hold some.
+	forgotten record.Position
 }
 
 type epochStart struct {
@@ -113,24 +115,24 @@ type Index struct {
 	corruption atomic.Pointer[error] // nil unless the index is marked as corrupt
 	lastWrite  []byte                // marker of the last database write; owned by Apply
 
-	storage  *fileStorage
-	blocks   *blockCache   // only Apply uses the block cache
-	lists    scratchLists  // slices that Apply reuses between change sets
-	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
-	trim     *Trim         // last trim, set by InitFromBase; nil if built from an untrimmed log
-	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
-	steps    atomic.Uint64 // see Steps
+	storage *fileStorage
+	blocks  *blockCache   // only Apply uses the block cache
+	lists   scratchLists  // slices that Apply reuses between change sets
+	readIDs []dedupEntry  // the deduplication IDs that idAt has read last; owned by Apply
+	trim    *Trim         // last trim, set by InitFromBase; nil if built from an untrimmed log
+	steps   atomic.Uint64 // see Steps
 
 	// The following fields track how far the database lags behind the applied position. They are
 	// owned by Apply.
-	written   record.Position // applied position as of the last database write
-	synced    record.Position // applied position as of the last database sync
-	unwritten int             // number of unwritten blocks
-	rewrites  int             // number of blocks for which needsRewrite is true
-	changed   struct {        // there are unwritten changes outside blocks and mu.pending
-		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
-		spans  map[record.Position]struct{}
-		ids    []dedupEntry // expired deduplication IDs that are still in the database
+	written      record.Position // applied position as of the last database write
+	synced       record.Position // applied position as of the last database sync
+	deletedBelow record.Position // the database has no page of deduplication IDs that ends below this position
+	unwritten    int             // number of unwritten blocks
+	rewrites     int             // number of blocks for which needsRewrite is true
+	changed      struct {        // there are unwritten changes outside blocks and mu.pending
+		queues     map[string]*queue // changed queues by name; ID 0 marks a deletion
+		spans      map[record.Position]struct{}
+		expiredIDs int // number of deduplication IDs that have expired
 	}
 	failed error // write error; the database is unusable until Reopen
 
@@ -138,15 +140,16 @@ type Index struct {
 		sync.RWMutex
 		db *leveldb.DB // Reopen replaces the database handle
 		state
-		queues map[string]*queue
-		names  map[uint64]string // queue names by ID
-		totals queueTotals
-		start  *epochStart // last applied epoch-start record, or nil
-		subs   map[subscriptionID]Subscription
-		skips  []Skipped // skipped batches; copy-on-write
-		paused []string  // sorted names of paused queues; copy-on-write
-		spans  []span    // live data per segment, in ascending order
-		points hashSamples
+		queues  map[string]*queue
+		names   map[uint64]string // queue names by ID
+		totals  queueTotals
+		start   *epochStart // last applied epoch-start record, or nil
+		subs    map[subscriptionID]Subscription
+		skips   []Skipped // skipped batches; copy-on-write
+		paused  []string  // sorted names of paused queues; copy-on-write
+		spans   []span    // live data per segment, in ascending order
+		points  hashSamples
+		idTable idTable // all retained deduplication IDs
 
 		registrations map[string]record.Record // by database key; see registration.go
 
@@ -155,9 +158,8 @@ type Index struct {
 		unwritten map[uint64][]*block           // unwritten blocks by queue ID, sorted by block number
 		reads     *readCache                    // stored blocks; replaced after each database write
 		pending   *pendingWrites                // unwritten keys; replaced after each database write
-		newIDs    unwrittenIDs                  // unwritten deduplication IDs; replaced after each database write
+		newIDs    []dedupEntry                  // unwritten deduplication IDs in log order; readers keep subslices
 		bodies    map[record.Position]bodyUsage // unwritten reference counts of shared bodies
-		forgotten record.Position               // deduplication IDs below this position have expired
 	}
 }
 
@@ -184,7 +186,7 @@ func openStorage(storage *fileStorage) (*Index, error) {
 		err = ix.loadState()
 	}
 	if err == nil {
-		err = ix.loadFilter()
+		err = ix.loadIDs()
 	}
 	if err != nil {
 		db.Close()

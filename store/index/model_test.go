@@ -572,6 +572,7 @@ func (w *logGenerator) finishOld(b *record.Batch) {
 // model. It also rebuilds the index from trimmed logs and continues with the result.
 func TestIndexMatchesModel(t *testing.T) {
 	seed := batontest.Seed(t)
+	index.LimitHashes(t, 8)
 	for run := range uint64(4 / batontest.Stride(4)) {
 		rng := rand.New(rand.NewPCG(seed, run))
 		w := &logGenerator{model: newModel(), rng: rng}

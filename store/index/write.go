@@ -52,8 +52,8 @@ func (ix *Index) writeDue() bool {
 	unwrittenLog := ix.mu.applied - ix.written
 	extraBlocks := ix.unwritten - max(len(ix.mu.unwritten), ix.rewrites) // one block per queue is not counted
 	pendingLimit := max(writePending, ix.rewrites*rewritePending)
-	newIDs := len(ix.mu.newIDs.at)
-	expiredIDs := len(ix.changed.ids)
+	newIDs := len(ix.mu.newIDs)
+	expiredIDs := ix.changed.expiredIDs
 	changedBodies := len(ix.mu.bodies)
 
 	return unwrittenLog >= logLimit ||
@@ -80,7 +80,9 @@ func (ix *Index) writeChanges() error {
 
 	kv := newBatch(ix.estimateWriteSize())
 	ix.mu.pending.addTo(kv)
-	ix.putIDs(kv)
+	if err := ix.putIDs(kv); err != nil {
+		return fmt.Errorf("delete expired deduplication IDs: %w", classifyError(err))
+	}
 	ix.putBodies(kv)
 	ix.putBlocks(kv)
 	ix.putQueues(kv)
@@ -93,6 +95,7 @@ func (ix *Index) writeChanges() error {
 		return ix.failed
 	}
 	ix.written = ix.mu.applied
+	ix.deletedBelow = ix.mu.forgotten
 	if sync {
 		ix.synced = ix.written
 	}
@@ -102,10 +105,10 @@ func (ix *Index) writeChanges() error {
 
 // estimateWriteSize returns the approximate size in bytes of the next database write.
 func (ix *Index) estimateWriteSize() int {
-	const bytesPerBlock, bytesPerQueue, bytesPerID = 160, 64, 128
+	const bytesPerBlock, bytesPerQueue, bytesPerID = 160, 64, 80
 	blocks := bytesPerBlock * ix.unwritten
 	queues := bytesPerQueue * len(ix.changed.queues)
-	ids := bytesPerID * len(ix.mu.newIDs.list)
+	ids := bytesPerID * len(ix.mu.newIDs)
 	return blocks + queues + ids + ix.mu.pending.Size()
 }
 
@@ -163,8 +166,8 @@ func (ix *Index) markWritten() {
 	ix.mu.reads = &readCache{}
 	ix.mu.pending = newPendingWrites()
 	ix.mu.bodies = map[record.Position]bodyUsage{}
-	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
+	ix.mu.newIDs = nil
 	ix.changed.queues = make(map[string]*queue, ix.blocks.busy)
 	ix.changed.spans = map[record.Position]struct{}{}
-	ix.changed.ids = nil
+	ix.changed.expiredIDs = 0
 }
