@@ -236,7 +236,7 @@ func playKill(t *testing.T, nodes, stage int, role string) {
 		require.Contains(t, answer, leader)
 		require.Contains(t, l.step().Explain, leader+" won because the longest log wins")
 	} else if role == "leader" {
-		require.Contains(t, l.step().Explain, leader+" won because the logs are equal")
+		require.Contains(t, l.step().Explain, leader+" won because it joined first")
 	}
 	require.ErrorIs(t, l.ChooseKill(leader), lesson.ErrNoKill)
 

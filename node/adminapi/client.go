@@ -195,6 +195,7 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 		if err := json.Unmarshal([]byte(data), &e); err != nil {
 			return fmt.Errorf("invalid event from node at %s: %w", c.Address, err)
 		}
+		e.CorrectText()
 		fn(e)
 	}
 	return fmt.Errorf("cannot read events from node at %s: %w", c.Address, cmp.Or(sc.Err(), io.ErrUnexpectedEOF))

@@ -1,6 +1,11 @@
 package adminapi
 
-import "time"
+import (
+	"strings"
+	"time"
+
+	"baton/repl/election"
+)
 
 // Event is a notable occurrence on a node.
 type Event struct {
@@ -72,6 +77,15 @@ const (
 	// fields are client, subscription, topic and messages.
 	KindSubscriptionExpired = "subscription.expired"
 )
+
+// CorrectText replaces the reason in the text of an election with the one that its rule has in this build. Earlier
+// builds claim after a tie that all logs are equal, although a candidate outside the tie can be behind.
+func (e *Event) CorrectText() {
+	result, _, isTie := strings.Cut(e.Text, ": the logs are equal")
+	if e.Kind == KindElected && isTie {
+		e.Text = result + ": " + election.Rule(e.Fields["rule"]).Explain()
+	}
+}
 
 // LogLine is one line of the log output of a process. A node sends only Seq and Text.
 type LogLine struct {

@@ -42,6 +42,11 @@ func TestReachabilityBreaksTies(t *testing.T) {
 		{"a leader is elected although no probe succeeds", all[:2], "n1>n2 n2>n1", nil, "n1", election.RuleJoinOrder},
 		{"weight comes later", all[:2], "n2>n1", func(v *election.View) { v.Members[0].Weight = 9 }, "n2", election.RuleReachable},
 		{"a longer log comes first", all[:2], "n2>n1", func(v *election.View) { v.Members[0].Position++ }, "n1", election.RuleLongestLog},
+		{"a shorter log is not called the longest", all, "", func(v *election.View) {
+			v.Members[0].Position++
+			v.Members[2].Position += 2
+			v.Members[2].LastEpoch--
+		}, "n1", election.RuleNewestEpoch},
 		{"a transfer comes first", all, "n2>n3", func(v *election.View) { v.Cluster.Prefer = "n3" }, "n3", election.RuleTransfer},
 	}
 	for _, c := range cases {

@@ -212,7 +212,12 @@ func decidingRule(winner Member, sealed []Member, tie tieBreak) Rule {
 	if len(wonBy) == 0 {
 		return RuleOnlyCandidate
 	}
-	return slices.MinFunc(wonBy, func(a, b Rule) int { return ruleRank(a) - ruleRank(b) })
+	rule := slices.MinFunc(wonBy, func(a, b Rule) int { return ruleRank(a) - ruleRank(b) })
+	isLonger := func(m Member) bool { return m.Position > winner.Position }
+	if rule == RuleLongestLog && slices.ContainsFunc(sealed, isLonger) { // the longest log has an older epoch
+		return RuleNewestEpoch
+	}
+	return rule
 }
 
 // Rule is the criterion that decided an election. The values appear in logs, events and reports.
@@ -233,7 +238,8 @@ const (
 // rules lists the criteria for comparing candidates, in order of precedence.
 var rules = []Rule{RuleNewestEpoch, RuleLongestLog, RuleTransfer, RuleReachable, RuleWeight, RuleJoinOrder}
 
-// Explain returns why the winner was elected, such as "it has the longest log".
+// Explain returns why the winner was elected, such as "it has the longest log". A tie-break says nothing about
+// the candidates outside the tie, whose logs can be far behind.
 func (r Rule) Explain() string {
 	switch r {
 	case RuleNewestEpoch:
@@ -243,11 +249,11 @@ func (r Rule) Explain() string {
 	case RuleTransfer:
 		return "it is the target of a leadership transfer"
 	case RuleReachable:
-		return "the logs are equal and more nodes can reach it"
+		return "it is the most reachable of the nodes with the newest log"
 	case RuleWeight:
-		return "the logs are equal and it has the highest weight"
+		return "it has the highest weight of the nodes with the newest log"
 	case RuleJoinOrder:
-		return "the logs are equal and it joined first"
+		return "it joined first of the nodes with the newest log"
 	case RuleSitOut:
 		return "it has the newest log except for a leader that stalled"
 	}

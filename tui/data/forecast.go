@@ -273,11 +273,10 @@ func describeWinner(candidates []string, rule election.Rule, busy bool) (text st
 	case len(candidates) == 1:
 		return favorite + " becomes leader because " + rule.Explain(), true
 	case busy:
-		const format = "the node with the longest log becomes leader (%s). Tie-break: %s (%s)"
-		return fmt.Sprintf(format, all, favorite, describeTieBreak(rule)), false
+		return fmt.Sprintf("the node with the longest log becomes leader (%s). %s", all, describeFavorite(favorite, rule)), false
 	}
-	const format = "%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first"
-	return fmt.Sprintf(format, all, favorite, describeTieBreak(rule)), true
+	const format = "%s becomes leader. Unless the others form a quorum first, %s wins because %s"
+	return fmt.Sprintf(format, all, favorite, rule.Explain()), true
 }
 
 // describeOutage says that the cluster cannot serve clients for the given reason. The current leader keeps its
@@ -301,14 +300,17 @@ func describeVoterCount(sit forecast.Situation) string {
 		len(remainingNodes(sit)), sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
-func describeTieBreak(rule election.Rule) string {
+// describeFavorite names the node that wins by the rule if no log grows.
+func describeFavorite(node string, rule election.Rule) string {
 	switch rule {
 	case election.RuleReachable:
-		return "more nodes can reach it"
+		return "Tie-break: " + node + " (more nodes can reach it)"
 	case election.RuleWeight:
-		return "highest weight"
+		return "Tie-break: " + node + " (highest weight)"
+	case election.RuleJoinOrder:
+		return "Tie-break: " + node + " (joined first)"
 	}
-	return "joined first"
+	return "Most likely: " + node
 }
 
 // describeUnavailable lists the voters that cannot take part in an election, with the reason for

@@ -126,11 +126,8 @@ func explainSuspicion(s *data.Snapshot, e *failover.Election) string {
 
 // explainElection says why a node was elected. The rule is empty if it is unknown.
 func explainElection(winner string, rule election.Rule) string {
-	switch rule {
-	case "":
+	if rule == "" {
 		return winner + " is elected because no candidate has a newer log."
-	case election.RuleJoinOrder:
-		return "The newest log wins, but the logs are equal. " + winner + " joined first."
 	}
 	return winner + " is elected because " + rule.Explain() + "."
 }

@@ -248,6 +248,7 @@ func (l *loader) appendToBlock(line []byte) {
 // memory use in bytes.
 func (l *loader) addEventsAndLogs(events []adminapi.Event, logs []data.LogLine) (cost int) {
 	for _, e := range data.Sanitized(events) {
+		e.CorrectText()
 		l.events = append(l.events, e)
 		cost += eventCost(e)
 	}

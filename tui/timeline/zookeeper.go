@@ -93,9 +93,9 @@ var reasons = map[election.Rule]string{
 	election.RuleLongestLog:  "by longest log",
 	election.RuleSitOut:      "by newest log",
 	election.RuleTransfer:    "by transfer",
-	election.RuleReachable:   "with equal logs",
-	election.RuleWeight:      "with equal logs",
-	election.RuleJoinOrder:   "with equal logs",
+	election.RuleReachable:   "by tie-break",
+	election.RuleWeight:      "by tie-break",
+	election.RuleJoinOrder:   "by tie-break",
 }
 
 // drawSessions writes the number of ZooKeeper sessions beside the lane. A second row names the nodes without one.

@@ -73,9 +73,8 @@ func TestTieNamesTheDecidingRuleOnce(t *testing.T) {
 			}
 		}
 		assert.Equal(t, 1, strings.Count(d.View(), rules.Rule(rule).Explain()), rule)
-		assert.NotContains(t, d.View(), "logs were equal", rule)
 		assert.NotContains(t, d.View(), "rule:", rule)
-		assert.NotContains(t, d.View(), "newest log", rule)
+		assert.NotContains(t, strings.Replace(d.View(), rules.Rule(rule).Explain(), "", 1), "newest log", rule)
 	}
 }
 
