@@ -91,6 +91,19 @@ func (c *Cluster) runLossCheck(l *load.Load, started time.Time) {
 	}
 }
 
+// noteLeader reports a failover under a weak sync mode to the ledger. It runs before the status is cached, so that no
+// caller sees the new leader together with a count of lost messages that still seems final.
+func (c *Cluster) noteLeader(s *adminapi.Status) {
+	previous := c.ledEpoch.Load()
+	if s.Role != adminapi.RoleLeader || s.Epoch <= previous {
+		return
+	}
+	if l := c.Load(); l != nil && previous != 0 && isWeakSync(s.Sync) {
+		l.Ledger().SuspectLoss()
+	}
+	c.ledEpoch.Store(s.Epoch)
+}
+
 // hasBlockedOutput reports whether a fault delays the log lines of a node.
 func (c *Cluster) hasBlockedOutput() bool {
 	return slices.ContainsFunc(c.members(), func(m *member) bool { return m.proc.OutputBlocked() })

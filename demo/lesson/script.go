@@ -25,6 +25,12 @@ type script struct {
 	problem    string            // text of the last problem that an expectation has found
 	service    service
 	endangered uint64 // latest epoch whose end an action can have caused
+
+	weakSync   bool        // a failover can lose confirmed messages
+	previous   State       // latest state that observe has received
+	injections []injection // oldest first
+	risks      int         // number of actions so far that risk a loss
+	outage     outageState
 }
 
 // leadership is a leader and its epoch.
@@ -44,13 +50,14 @@ type scriptStep struct {
 	endangers bool
 	// foundProblem is true if a condition of this step has found a problem. Its text takes precedence over that of "blocked".
 	foundProblem bool
-	// revise returns the explanation with the latest $outage and $winner. It is nil until such an explanation is shown.
+	deferredAt   time.Time // latest time at which an expectation has waited for the detection of a fault
+	// revise returns the explanation with the latest $outage, $winner and $lost. It is nil until such an explanation is shown.
 	revise func(*State) string
 }
 
 // newScript returns the steps of a file for one run.
 func newScript(f *lessonfile.File, syncMode string) (steps []Step) {
-	run := &script{}
+	run := &script{weakSync: !cmp.Or(f.Cluster.Sync, lessonfile.DefaultSync).Durable()}
 	for i, s := range f.Steps {
 		for _, name := range s.Names {
 			run.names = append(run.names, name.Word)
@@ -90,6 +97,7 @@ func (s *scriptStep) compile() Step {
 	for _, c := range s.Expect {
 		step.Checks = append(step.Checks, (&condition{Condition: c, step: s}).check())
 	}
+	step.Checks = append(step.Checks, s.lossChecks()...)
 	for _, c := range s.Never {
 		step.Forbidden = append(step.Forbidden, (&condition{Condition: c, step: s, forbidden: true}).check())
 	}
@@ -229,6 +237,8 @@ func (s *scriptStep) rankFollower(o *Observation, id string, isTarget bool, targ
 // observe notes the leader and the service of the latest state.
 func (r *script) observe(state *State) {
 	r.service.observe(state, r.last.node)
+	r.noteOutage(state)
+	r.noteActions(state)
 	if state.Leader != "" {
 		r.last = leadership{state.Leader, state.Epoch}
 	}
@@ -240,7 +250,8 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	r.observe(&o.Now)
 	s.before = r.last
 	s.begunAt = o.Now.At
-	s.endangers = s.canCauseElection(&o.Now, target)
+	s.endangers = r.canCauseElection(&o.Now, s.Do.Verb, target)
+	r.noteAction(s.Do.Verb, target, &o.Now)
 	if s.endangers {
 		r.endangered = r.last.epoch
 	}
@@ -249,6 +260,7 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	}
 	if s.isFirst || s.Do.Verb != "" {
 		r.unreplaced = r.last
+		r.claimOutage()
 	}
 	if s.isFirst || s.Do.Verb == "wipe" {
 		r.disks = map[string]string{}
@@ -260,13 +272,13 @@ func (s *scriptStep) begin(o *Observation, target string) {
 
 // canCauseElection reports whether the action on the target, together with the earlier faults, affects the leader or
 // its quorum.
-func (s *scriptStep) canCauseElection(state *State, target string) bool {
-	if s.Do.Verb == "transfer" || s.Do.Verb == blackout || (s.Do.Verb == slowAll && target == "") {
+func (r *script) canCauseElection(state *State, verb, target string) bool {
+	if verb == "transfer" || verb == blackout || (verb == slowAll && target == "") {
 		return true
 	}
 	isAffected := func(n Node) bool { return !n.Up || hasDefect(state, n.ID) || fault.Includes(target, n.ID) }
 	unaffected := slices.DeleteFunc(slices.Clone(state.Nodes), isAffected)
-	return isAffected(state.Node(s.run.last.node)) || len(unaffected) < quorum.Size(len(state.Nodes))
+	return isAffected(state.Node(r.last.node)) || len(unaffected) < quorum.Size(len(state.Nodes))
 }
 
 // hasNewTransfer reports whether a leadership transfer has begun that no earlier step has caused.

@@ -24,6 +24,11 @@ type condition struct {
 	confirmed   uint64    // receipts in the latest state
 	confirmedAt time.Time // when that number last changed, or else when the condition began
 	trueSince   time.Time // zero while the condition is false
+
+	// provisional is true once the expectation has been true, but perhaps only because a fault was undetected. The later
+	// expectations then begin, so that they miss no brief state.
+	provisional bool
+	deferred    bool // the provisional expectation still waits for the detection
 }
 
 func (c *condition) check() Check { return Check{Text: c.Text, Holds: c.holds, source: c} }
@@ -32,6 +37,9 @@ func (c *condition) check() Check { return Check{Text: c.Text, Holds: c.holds, s
 func (c *condition) awaited(text string) string {
 	if c != nil && c.Form == lessonfile.FormWait && text == c.Words {
 		return strings.TrimPrefix(text, "wait ") + " have passed"
+	}
+	if c != nil && c.deferred {
+		return "the nodes could have detected the fault"
 	}
 	return text
 }
@@ -48,7 +56,13 @@ func (c *condition) holds(o *Observation) bool {
 		c.confirmed = o.Now.Messages.Confirmed
 		c.confirmedAt = o.Now.At
 	}
-	if !c.isTrue(o) {
+	isTrue := c.isTrue(o)
+	c.deferred = (isTrue || c.provisional) && c.mayBeOutdated(o)
+	if c.deferred {
+		c.provisional = true
+		c.step.deferredAt = o.Now.At
+	}
+	if !isTrue || c.deferred {
 		c.trueSince = time.Time{}
 		return false
 	}
@@ -58,6 +72,9 @@ func (c *condition) holds(o *Observation) bool {
 	met := o.Now.At.Sub(c.trueSince) >= c.For
 	if met && c.Form == lessonfile.FormNewLeader {
 		c.step.run.unreplaced = c.step.run.last
+	}
+	if met && !c.forbidden && !c.provisional && !c.canPrecedeOutage() {
+		c.step.run.claimOutage()
 	}
 	return met
 }
@@ -78,7 +95,7 @@ func (c *condition) isTrue(o *Observation) bool {
 	case lessonfile.FormSameLeader:
 		return c.step.before == leadership{now.Leader, now.Epoch}
 	case lessonfile.FormNoLeader:
-		return now.Leader == ""
+		return now.Leader == "" || c.recallsOutage(now)
 	case lessonfile.FormSendsConfirmed:
 		return receiptIsRecent && now.Messages.Confirmed > c.first.Messages.Confirmed+minReceipts
 	case lessonfile.FormSendsBlocked:
@@ -88,12 +105,19 @@ func (c *condition) isTrue(o *Observation) bool {
 	case lessonfile.FormState:
 		return everyNode(c.nodes(o), func(n Node) bool { return c.isInState(o, n) })
 	case lessonfile.FormProblem:
+		if c.Word == string(health.NoLeader) && c.object(o) == "" && !c.findProblem(o) && c.recallsOutage(now) && now.Leader != "" {
+			c.step.run.problem = "no node served clients"
+			return true
+		}
 		return c.findProblem(o)
 	case lessonfile.FormNoProblem:
 		return !c.findProblem(o)
 	case lessonfile.FormCounter:
 		if reason := now.Queue(c.Queue).Blocked; c.Word == "blocked" && reason != "" && !c.step.foundProblem {
 			c.step.run.problem = escape.Text(reason)
+		}
+		if c.Word == "lost" && c.Order <= 0 && c.step.run.lossIsUnknown(now) { // the count is only a lower bound
+			return false
 		}
 		return cmp.Compare(count(o, c.Word, c.object(o)), c.Number) == c.Order
 	case lessonfile.FormClient:
@@ -138,6 +162,9 @@ func (c *condition) isInState(o *Observation, n Node) bool {
 		return hasRole(n, adminapi.RoleLearner) || (n.Responding && slices.ContainsFunc(o.NewEvents(), func(e adminapi.Event) bool {
 			return e.Kind == adminapi.KindRegistered && e.Fields["incarnation"] == n.Status.Incarnation
 		}))
+	case "electing":
+		hasJoinedNewEpoch := n.Responding && n.Status.Epoch > c.step.before.epoch
+		return hasRole(n, adminapi.RoleElecting) || (hasJoinedNewEpoch && !c.forbidden && c.recallsOutage(&o.Now))
 	case "caught-up":
 		hasLeader := hasRole(n, adminapi.RoleLeader) || hasRole(n, adminapi.RoleFollower)
 		return hasLeader && n.Status.Epoch >= o.Now.Epoch && n.Status.Positions.Append >= commitPosition(&c.first)
@@ -217,6 +244,9 @@ func (c *condition) describeSubject(o *Observation) string {
 	case lessonfile.FormZooKeeperDown:
 		return map[bool]string{false: "ZooKeeper runs", true: "ZooKeeper is down"}[o.Now.ZKDown]
 	case lessonfile.FormCounter:
+		if c.Word == "lost" {
+			return "lost is " + c.step.placeholder(o, c.Word)
+		}
 		return fmt.Sprintf("%s is %d", strings.TrimSpace(c.Word+" "+c.object(o)), count(o, c.Word, c.object(o)))
 	case lessonfile.FormClient:
 		return "the client is on " + cmp.Or(o.Now.IdleClients[c.Word], "no node")

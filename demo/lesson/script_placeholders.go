@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"baton/demo/lesson/lessonfile"
+	"baton/demo/runreport"
 	"baton/node/adminapi"
 	"baton/repl/election"
 )
@@ -32,6 +33,9 @@ func (s *scriptStep) placeholder(o *Observation, word string) string {
 	leader := s.namedLeader(&o.Now)
 	switch word {
 	case "leader":
+		if s.run.last.node == "" { // the cluster is starting
+			return cmp.Or(leader.node, "the leader")
+		}
 		return cmp.Or(leader.node, "no node")
 	case "epoch":
 		return strconv.FormatUint(cmp.Or(leader.epoch, s.run.last.epoch), 10)
@@ -45,7 +49,9 @@ func (s *scriptStep) placeholder(o *Observation, word string) string {
 			ms = max(ms, o.Now.Queue(name).OldestMS)
 		}
 		return fmt.Sprintf("%.1f s", float64(ms)/1000)
-	case "confirmed", "received", "rejected", "lost", "depth":
+	case "lost":
+		return runreport.FormatLost(o.Now.Messages.Lost, s.run.lossIsUnknown(&o.Now))
+	case "confirmed", "received", "rejected", "depth":
 		return strconv.FormatUint(count(o, word, ""), 10)
 	case "winner":
 		text, _ := describeElection(&o.Now, leader)
@@ -63,31 +69,39 @@ func (s *scriptStep) placeholder(o *Observation, word string) string {
 	return cmp.Or(o.Notes[word], word)
 }
 
-// explain notes that the step has passed, and returns its explanation. Only $outage and $winner can change afterwards,
-// because a node that was cut off, paused or restarted delivers its records late.
+// explain notes that the step has passed, and returns its explanation. $outage and $winner can change afterwards,
+// because a node that was cut off, paused or restarted delivers its records late. An unknown $lost changes until it is
+// known, or until a later action can add to it.
 func (s *scriptStep) explain(o *Observation) string {
 	s.run.passedAt = o.Now.At
-	const outageMark, winnerMark = "\x00", "\x01" // no text contains a control character
+	const outageMark, winnerMark, lostMark = "\x00", "\x01", "\x02" // no text contains these characters
 	text := lessonfile.Expand(s.Explain, func(word string) string {
 		switch word {
 		case "outage":
 			return outageMark
 		case "winner":
 			return winnerMark
+		case "lost":
+			return lostMark
 		}
 		return s.placeholder(o, word)
 	})
-	if !strings.ContainsAny(text, outageMark+winnerMark) {
+	if !strings.ContainsAny(text, outageMark+winnerMark+lostMark) {
 		return text
 	}
 	formatOutage := s.selectOutage(o)
 	leader := s.namedLeader(&o.Now)
 	winner, isFinal := "", false
+	lost, lossIsUnknown, risks := "", true, s.run.risks
 	s.revise = func(state *State) string {
+		if lossIsUnknown && s.run.risks == risks {
+			lossIsUnknown = s.run.lossIsUnknown(state)
+			lost = runreport.FormatLost(state.Messages.Lost, lossIsUnknown)
+		}
 		if !isFinal {
 			winner, isFinal = describeElection(state, leader)
 		}
-		return strings.ReplaceAll(strings.ReplaceAll(text, outageMark, formatOutage(state.Outages)), winnerMark, winner)
+		return strings.NewReplacer(outageMark, formatOutage(state.Outages), winnerMark, winner, lostMark, lost).Replace(text)
 	}
 	return s.revise(&o.Now)
 }

@@ -26,7 +26,13 @@ func (s *Session) updateScript(step *Step, v *StepView) {
 	switch {
 	case o.Acted:
 		step.script.followTransfer(o)
-	case step.awaited(o) != "": // a moment without a leader must not change the texts
+		if o.duringAction {
+			step.script.extendAction(o.Now.At)
+		}
+	case step.awaited(o) != "":
+		if o.Now.Leader != "" { // a moment without a leader must not change the texts
+			s.expandTexts()
+		}
 	case step.Verb == "":
 		s.startObserving(*step, o.Now.At)
 	default:
@@ -46,6 +52,9 @@ func (s *Session) expandTexts() {
 	o.AtAction = o.Now
 	o.Acted = false
 	v.Story = step.expand(&o, step.Story)
+	if step.script != nil && step.script.run.last.node == "" && v.Story != step.Story { // its placeholders have no values yet
+		v.Story = ""
+	}
 	v.Hint = step.expand(&o, step.Hint)
 	v.Ask = step.expand(&o, step.Question)
 	v.Choices = step.expandAll(&o, step.Choices)
@@ -91,7 +100,7 @@ func (s *Session) describeDelay(step *Step, v *StepView) string {
 	waited := o.Now.At.Sub(s.mu.progressAt)
 	seen := ""
 	switch c := s.openCondition(step, v); {
-	case step.script == nil || v.Waiting == "" || o.duringAction:
+	case step.script == nil || v.Waiting == "" || o.duringAction || (c != nil && c.deferred):
 	case c == nil && waited > patience:
 		seen = describeNodes(o) + "; " + describeSends(o)
 	case c != nil && waited > patience+c.For:

@@ -127,7 +127,7 @@ var wordCases = []struct {
 	{"new leader", func(s *stage) { s.elect("n1") }, func(s *stage) { s.elect("n2") }, "n1 leader"},
 	{"same leader for 1s", func(s *stage) { s.Epoch++ }, func(s *stage) { s.Epoch-- }, "n1 leader"},
 	{"same leader for 1s", func(s *stage) { s.Leader = "" }, func(s *stage) { s.Leader = "n1" }, "n1 leader"},
-	{"no leader", func(s *stage) { s.elect("n2") }, func(s *stage) { s.Leader = "" }, "n2 leader"},
+	{"no leader", func(*stage) {}, func(s *stage) { s.Leader = "" }, "n1 leader"},
 	{"sends confirmed", func(s *stage) { s.stalled = true; s.Messages.Confirmed += 500 },
 		func(s *stage) { s.stalled = false }, "500 sends"},
 	{"sends blocked", func(*stage) {}, func(s *stage) { s.stalled = true }, "sends confirmed in this step"},

@@ -28,6 +28,20 @@ const (
 	maxPerKind = 10
 )
 
+// GracePeriod returns how long the clients of a queue can cause a problem of the kind before it is listed. It returns 0
+// for a kind that is listed within seconds, or that does not concern a queue or its clients.
+func GracePeriod(kind Kind) time.Duration {
+	switch kind {
+	case BacklogGrowing:
+		return backlogPeriod
+	case QueueFull, NoConsumers, ConsumerStalled:
+		return gracePeriod
+	case ConnectionChurn:
+		return churnPeriod
+	}
+	return 0
+}
+
 // Workload is a sample of the leader's destinations, transactions and clients.
 type Workload struct {
 	// Cleanup lists the configured policy keys that free the objects of a limit, by [Count.Setting].
