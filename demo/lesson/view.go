@@ -98,10 +98,10 @@ func (v *View) Passed() bool {
 	return !isExercise || score.Right == score.Asked
 }
 
-// StepView is the display state of one step.
+// StepView is the display state of one step. A field with the tag text:"lines" can contain line feeds.
 type StepView struct {
 	Title   string
-	Story   string
+	Story   string `text:"lines"`
 	Ask     string
 	Choices []string
 	Right   int    // index of the correct choice; -1 until the step has passed
@@ -109,10 +109,10 @@ type StepView struct {
 	Do      string // description of the pending action; empty if there is none
 	Action  string // description of the performed action
 	Acted   bool
-	Repair  bool // the learner must repair a hidden fault
-	Hint    string
+	Repair  bool   // the learner must repair a hidden fault
+	Hint    string `text:"lines"`
 	Checks  []CheckView
-	Explain string // explanation; set after all checks have passed
+	Explain string `text:"lines"` // explanation; set after all checks have passed
 	Ready   bool   // all checks have passed, so the learner may continue
 
 	// Unmet is the requirement at which the lesson has failed, if it is not one of Checks, such as "never: no leader".

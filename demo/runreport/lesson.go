@@ -107,7 +107,7 @@ func (l Lesson) Text() string {
 
 // writeText writes the body of a step as plain text.
 func (s LessonStep) writeText(b *strings.Builder) {
-	writeWrapped(b, "     ", s.Story)
+	writeLines(b, "     ", s.Story)
 	if s.Question != "" {
 		writeWrapped(b, "     ? ", s.Question)
 	}
@@ -123,7 +123,17 @@ func (s LessonStep) writeText(b *strings.Builder) {
 	}
 	b.WriteString(s.Results.Text("     "))
 	for _, t := range s.closingParagraphs() {
-		writeWrapped(b, "     ", t)
+		writeLines(b, "     ", t)
+	}
+}
+
+// writeLines writes wrapped and indented text, and keeps its line breaks.
+func writeLines(b *strings.Builder, indent, text string) {
+	for line := range strings.Lines(text) {
+		if line == "\n" {
+			b.WriteString(line)
+		}
+		writeWrapped(b, indent, line)
 	}
 }
 
@@ -153,7 +163,7 @@ func (l Lesson) Markdown() string {
 // writeMarkdown writes the body of a step as Markdown.
 func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	if s.Story != "" {
-		fmt.Fprintf(b, "\n%s\n", escapeMarkdown(s.Story))
+		fmt.Fprintf(b, "\n%s\n", escapeMarkdownLines(s.Story))
 	}
 	if s.Question != "" {
 		fmt.Fprintf(b, "\n**%s**\n\n", escapeMarkdown(s.Question))
@@ -173,7 +183,7 @@ func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	s.Results.writeMarkdown(b)
 	for _, t := range s.closingParagraphs() {
 		if t != "" {
-			fmt.Fprintf(b, "\n%s\n", escapeMarkdown(t))
+			fmt.Fprintf(b, "\n%s\n", escapeMarkdownLines(t))
 		}
 	}
 }

@@ -14,6 +14,15 @@ func escapeMarkdown(s string) string {
 	return mailAddress.ReplaceAllString(s, "${1}&#8288;${2}")
 }
 
+// escapeMarkdownLines is like escapeMarkdown, but keeps the line breaks. The result must be a paragraph of its own.
+func escapeMarkdownLines(s string) string {
+	var lines []string
+	for line := range strings.Lines(s) {
+		lines = append(lines, escapeMarkdown(line))
+	}
+	return strings.Join(lines, "  \n")
+}
+
 // mailAddress matches the middle of a mail address. GitHub links one even after a backslash, but not after an invisible
 // word joiner.
 var mailAddress = regexp.MustCompile(`([\w.+-])(@[\w\\-]+\.\pL)`)

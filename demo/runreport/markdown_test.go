@@ -35,3 +35,10 @@ func TestHandoutShowsMarkdownSyntaxLiterally(t *testing.T) {
 		require.Equal(t, 9, strings.Count(handout, want), handout)
 	}
 }
+
+func TestHandoutKeepsLineBreaks(t *testing.T) {
+	l := runreport.Lesson{Steps: []runreport.LessonStep{{Story: "Watch:\n- a", Explanation: "b\n\nc"}}}
+	require.Contains(t, l.Text(), "     Watch:\n     - a\n     b\n\n     c\n")
+	require.Contains(t, l.Markdown(), "\nWatch:  \n\\- a\n")
+	require.Contains(t, l.Markdown(), "\nb  \n  \nc\n")
+}

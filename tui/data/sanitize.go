@@ -2,6 +2,7 @@ package data
 
 import (
 	"reflect"
+	"strings"
 	"time"
 
 	"baton/node/pkg/escape"
@@ -20,6 +21,7 @@ const maxStringBytes = 8 << 10
 
 // Sanitized returns a copy of v with control characters escaped in all exported strings, and with all exported times
 // in the local time zone. It copies pointers, slices and maps before changing them, so shared data is not modified.
+// A field with the tag text:"lines" keeps its line feeds.
 func Sanitized[T any](v T) T {
 	sanitizeValue(reflect.ValueOf(&v).Elem())
 	return v
@@ -42,7 +44,12 @@ func sanitizeValue(v reflect.Value) {
 			return
 		}
 		for i := range v.NumField() {
-			if f := v.Field(i); f.CanSet() { // skip unexported fields
+			switch f := v.Field(i); {
+			case !f.CanSet(): // the field is unexported
+			case f.Kind() == reflect.String && strings.Contains(f.String(), "\n") && v.Type().Field(i).Tag.Get("text") == "lines":
+				lines := strings.Split(component.Prefix(f.String(), maxStringBytes), "\n")
+				f.SetString(strings.Join(Sanitized(lines), "\n"))
+			default:
 				sanitizeValue(f)
 			}
 		}

@@ -196,6 +196,7 @@ func (p *parser) checkPossible(line int, verb fault.Verb, targets []string) {
 // noteAction updates which faults may be in effect. A fault counts as undone only if that is certain.
 func (p *parser) noteAction(verb fault.Verb, a Action) {
 	p.done = append(p.done, verb)
+	p.noteRate(a)
 	p.repairs = slices.DeleteFunc(p.repairs, func(needed Action) bool {
 		if a.Verb == "start-all" && needed.Verb == "start" {
 			return !slices.Contains(needed.Targets, ZooKeeper)

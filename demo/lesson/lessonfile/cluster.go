@@ -32,6 +32,8 @@ func (p *parser) cluster(n *yaml.Node) Cluster {
 	if keys["nodes"] != nil {
 		p.nodes = cmp.Or(c.Nodes, NodesMax) // an invalid number must not cause further errors
 	}
+	p.normalRate = cmp.Or(c.Rate, DefaultRate)
+	p.rate = p.normalRate
 	p.queues = c.Queues
 	if p.queues == nil {
 		p.queues = DefaultQueues()

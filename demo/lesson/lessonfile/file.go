@@ -41,15 +41,15 @@ const (
 // DefaultQueues returns the queues of the load, unless a file names others.
 func DefaultQueues() []string { return []string{"orders", "payments"} }
 
-// File is a valid lesson file. Each text is one line without control characters. A field is zero if the file
-// omits its key.
+// File is a valid lesson file. Its texts have no control characters, except line feeds in the Text, Hint and Explain
+// of a step. A field is zero if the file omits its key.
 type File struct {
 	Title, About, Rule string
 	Pace               time.Duration
 	Cluster            Cluster
 	Steps              []Step
 	LeavesFaults       bool     // a fault may remain after the last step
-	Warnings           []string // valid steps that cannot pass, each as "line N: cause"
+	Warnings           []string // valid parts that are probably mistakes, each as "line N: cause"
 }
 
 // Cluster is the cluster and the load that a lesson needs.

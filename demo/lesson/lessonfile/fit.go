@@ -21,7 +21,7 @@ func (p *parser) checkRows(line int, what string, rows int) {
 // rows returns the number of lines of texts that are indented by the given number of cells.
 func rows(indent int, texts ...string) (count int) {
 	for _, text := range texts {
-		count += len(textfmt.WrapAll(text, paneWidth-indent))
+		count += len(textfmt.WrapLines(text, paneWidth-indent))
 	}
 	return count
 }

@@ -30,7 +30,10 @@ func Parse(path string, content []byte) (*File, error) {
 
 // parser holds the errors of a file, and what its keys have defined so far.
 type parser struct {
-	errs []strictyaml.LineError
+	errs, warned []strictyaml.LineError
+	fixedTexts   []*yaml.Node // texts in which placeholders are not expanded
+
+	rate, normalRate int // messages per second after the steps so far, and at the start
 
 	nodes    int
 	queues   []string // queues of the load
@@ -66,6 +69,8 @@ func (p *parser) file(root *yaml.Node) *File {
 	for _, s := range f.Steps {
 		f.Warnings = append(f.Warnings, p.warnings(s)...)
 	}
+	p.warnOfFixedTexts()
+	f.Warnings = append(f.Warnings, p.sortedWarnings()...)
 	f.LeavesFaults = len(p.repairs) > 0
 	return f
 }
@@ -129,6 +134,7 @@ func (p *parser) step(n *yaml.Node) Step {
 		p.failf(keys["never"].Line, `"never" applies until the last expectation, but the step has none: add one, as in expect: [wait 5s]`)
 	}
 	p.checkRows(n.Line, "the step", stepRows(s))
+	p.keepLineBreaks(&s, keys)
 	return s
 }
 

@@ -314,7 +314,7 @@ func FuzzParse(f *testing.F) {
 		}
 		for _, s := range file.Steps {
 			text := file.Title + s.Title + s.Text + s.Explain
-			require.Equal(t, escape.Text(text), text)
+			require.Equal(t, escape.Lines(text), text)
 		}
 	})
 }

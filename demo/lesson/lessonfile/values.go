@@ -35,6 +35,7 @@ func (p *parser) fields(n *yaml.Node, what string, keys []Word) map[string]*yaml
 			p.failf(key.Line, "the key %s belongs %s: move it there, or correct its indentation", quote(key.Value), place)
 		} else if p.oneOf(key.Line, "key", key.Value, namesOf(keys)) {
 			values[key.Value] = pair[1]
+			p.noteValue(key.Value, pair[1])
 		} else if meant := nearest(key.Value, namesOf(keys)); meant != "" && values[meant] == nil {
 			values[meant] = pair[1] // one typing error must not cause further errors
 		}
@@ -80,8 +81,13 @@ func (p *parser) scalar(n *yaml.Node) string {
 		p.failf(n.Line, `expected a single value: put a text in quotes if it starts with a bracket or contains ": "`)
 		return ""
 	}
+	return joinWords(n.Value)
+}
+
+// joinWords returns the words of a text with one space between them.
+func joinWords(text string) string {
 	isBlank := func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' }
-	return strings.Join(strings.FieldsFunc(n.Value, isBlank), " ")
+	return strings.Join(strings.FieldsFunc(text, isBlank), " ")
 }
 
 // cutText matches a comment that is probably the rest of a text, as in "Node #2 crashes".
@@ -165,6 +171,13 @@ func (p *parser) template(n *yaml.Node, later []Name) string {
 	for _, m := range placeholderLike.FindAllStringSubmatch(text, -1) {
 		if word := strings.ToLower(m[1]); slices.Contains(valid, word) {
 			p.failf(n.Line, "unknown placeholder %s: did you mean %s? ($$ is a dollar sign)", quote(m[0]), quote("$"+word))
+		} else if word != "" {
+			p.warnf(n.Line, "%s is no placeholder, and is shown as it is written: correct it, or write $$ for the dollar sign", quote(m[0]))
+		}
+	}
+	for _, word := range valid {
+		if strings.Contains(text, "＄"+word) {
+			p.warnf(n.Line, "%s has a full-width dollar sign, and is shown as it is written: use %s", quote("＄"+word), quote("$"+word))
 		}
 	}
 	return text

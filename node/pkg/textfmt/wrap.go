@@ -46,6 +46,18 @@ func WrapAll(text string, w int) []string {
 	return lines
 }
 
+// WrapLines is like [WrapAll], but keeps the line breaks and the empty lines within the text.
+func WrapLines(text string, w int) (lines []string) {
+	for line := range strings.Lines(text) {
+		wrapped := WrapAll(line, w)
+		if len(wrapped) == 0 {
+			wrapped = []string{""}
+		}
+		lines = append(lines, wrapped...)
+	}
+	return lines
+}
+
 // words splits text without white space at the places where a line may end.
 func words(field string) iter.Seq[string] {
 	return func(yield func(string) bool) {

@@ -60,7 +60,9 @@ func (p *textBuilder) addLines(r rank, lines ...string) {
 
 // addParagraph appends wrapped text.
 func (p *textBuilder) addParagraph(r rank, role style.Role, text string) {
-	p.addLines(r, component.Paragraph(p.t, role, "", text, p.w)...)
+	for _, line := range textfmt.WrapLines(text, p.w) {
+		p.addLines(r, p.t.Paint(role, line))
+	}
 }
 
 // addItem appends a list item with a bullet symbol and a hanging indent.
@@ -338,9 +340,8 @@ func (p *textBuilder) addExplanations(rows int) {
 			continue
 		}
 		heading := fmt.Sprintf("After step %d (%s): ", i+1, s.Title)
-		text := component.Paragraph(p.t, style.Text, "", heading+explanation, p.w)
-		if len(p.lines)+len(text) <= rows {
-			p.addLines(rankRequired, text...)
+		if len(p.lines)+len(textfmt.WrapLines(heading+explanation, p.w)) <= rows {
+			p.addParagraph(rankRequired, style.Text, heading+explanation)
 			p.addBlankLine()
 		}
 	}
