@@ -330,6 +330,8 @@ func describeTakeover(o *failover.Outage, rule rules.Rule) string {
 	switch {
 	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
+	case rule == rules.RuleJoinOrder:
+		text += " The newest log wins. Of the nodes that had it, " + o.LeaderAfter + " had joined first."
 	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}

@@ -126,8 +126,11 @@ func explainSuspicion(s *data.Snapshot, e *failover.Election) string {
 
 // explainElection says why a node was elected. The rule is empty if it is unknown.
 func explainElection(winner string, rule election.Rule) string {
-	if rule == "" {
+	switch rule {
+	case "":
 		return winner + " is elected because no candidate has a newer log."
+	case election.RuleJoinOrder:
+		return "The newest log wins. Of the nodes that have it, " + winner + " joined first."
 	}
 	return winner + " is elected because " + rule.Explain() + "."
 }
