@@ -15,7 +15,7 @@ func TestHandoutShowsMarkdownSyntaxLiterally(t *testing.T) {
 		"see www.a.example":            `see www\.a.example`,
 		"ann@a.example":                `ann&#8288;@a.example`,
 		"<img src=x>":                  `&lt;img src=x>`,
-		"a | b\n---|---":               `a \| b ---\|---`,
+		"a | b\r---|---":               `a \| b ---\|---`,
 		"a\r# b":                       `a # b`,
 		"# Heading #":                  `\# Heading \#`,
 		"> quotation":                  `\> quotation`,
@@ -41,4 +41,8 @@ func TestHandoutKeepsLineBreaks(t *testing.T) {
 	require.Contains(t, l.Text(), "     Watch:\n     - a\n     b\n\n     c\n")
 	require.Contains(t, l.Markdown(), "\nWatch:  \n\\- a\n")
 	require.Contains(t, l.Markdown(), "\nb  \n  \nc\n")
+
+	const table = "a | b\n---|---"
+	l.Steps = []runreport.LessonStep{{Title: table, Story: table}}
+	require.Contains(t, l.Markdown(), "1. a \\| b ---\\|---\n\na \\| b  \n\\---\\|---\n")
 }

@@ -92,3 +92,10 @@ func spareRows(t *testing.T, l lesson.Lesson) int {
 	require.True(t, s.View().Steps[0].Ready)
 	return spare
 }
+
+func TestListKeepsItsLines(t *testing.T) {
+	frame := pagetest.New(t, Screen, "lesson", 80, 24).Context.Frame
+	l := &lesson.View{Steps: []lesson.StepView{{Title: "S", Story: "Watch:\n- the leader\n- the lag"}}}
+	v := view{Page: &Page{}, Frame: frame, t: frame.Theme, s: frame.Snap, l: l}
+	assert.Subset(t, v.stepLines(76, 24), []string{"Watch:", "- the leader", "- the lag"})
+}
