@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,8 +11,14 @@ import (
 )
 
 func TestStatusOfANewLeaderMakesTheLossUnknown(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
 	for mode, unknown := range map[string]bool{"local_disk": true, "quorum_disk": false} {
-		c, l := &Cluster{}, &load.Load{}
+		l, err := load.Start(load.Config{Addresses: []string{silent.Addr().String()}})
+		require.NoError(t, err)
+		require.NoError(t, l.Close()) // the test needs only the ledger
+		c := &Cluster{}
 		c.load.Store(l)
 		ledger := l.Ledger()
 		ledger.Confirmed(ledger.Sent(ledger.AddProducer("orders", false)))

@@ -105,11 +105,7 @@ func (c *condition) isTrue(o *Observation) bool {
 	case lessonfile.FormState:
 		return everyNode(c.nodes(o), func(n Node) bool { return c.isInState(o, n) })
 	case lessonfile.FormProblem:
-		if c.Word == string(health.NoLeader) && c.object(o) == "" && !c.findProblem(o) && c.recallsOutage(now) && now.Leader != "" {
-			c.step.run.problem = "no node served clients"
-			return true
-		}
-		return c.findProblem(o)
+		return c.findProblem(o) || c.recallsProblem(o)
 	case lessonfile.FormNoProblem:
 		return !c.findProblem(o)
 	case lessonfile.FormCounter:

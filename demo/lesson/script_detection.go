@@ -9,7 +9,6 @@ import (
 	"baton/demo/lesson/lessonfile"
 	"baton/node/adminapi"
 	"baton/node/health"
-	"baton/repl/stall"
 )
 
 // This file keeps a verdict independent of when the nodes notice a fault, and of when the session polls.
@@ -100,10 +99,13 @@ func sessionDetection(state *State) time.Duration {
 
 // detectionTime returns the time within which the nodes have noticed the fault, and have replaced a leader that it affects.
 func (f *injection) detectionTime() time.Duration {
+	// A leader counts as stalled after two election timeouts, and its election can need two attempts. A disk fault
+	// that delays no commit counts after ten.
+	const failoverTimeouts, diskTimeouts = 4, 10
 	timeout := f.before.ElectionTimeout
-	d := max(nodeDetection, sessionDetection(&f.before), stall.Limit(timeout)+2*timeout+detectionMargin)
+	d := max(nodeDetection, sessionDetection(&f.before), failoverTimeouts*timeout+detectionMargin)
 	if f.verb.Group == fault.GroupDisk && f.verb.Effect == fault.EffectNone {
-		d = max(d, diskDetection, stall.IdleDiskLimit(timeout)+detectionMargin)
+		d = max(d, diskDetection, diskTimeouts*timeout+detectionMargin)
 	}
 	return d
 }
@@ -179,6 +181,16 @@ func (c *condition) recallsOutage(now *State) bool {
 		return c.For == 0 && now.Epoch > c.step.before.epoch
 	}
 	return c.For == 0 && c.step.run.outage == outageUnclaimed
+}
+
+// recallsProblem reports whether the condition is about the problem of an outage that has ended, and notes its text.
+func (c *condition) recallsProblem(o *Observation) bool {
+	isOutage := health.Kind(c.Word) == health.NoLeader && c.object(o) == ""
+	if !isOutage || o.Now.Leader == "" || !c.recallsOutage(&o.Now) {
+		return false
+	}
+	c.step.run.problem = "no node served clients"
+	return true
 }
 
 // outageState says whether a later expectation can still refer to the latest outage.

@@ -110,7 +110,8 @@ func TestFaultOfTheLearnerMustBeDetectedToo(t *testing.T) {
 }
 
 func weakLesson(t *testing.T, step string) lesson.Lesson {
-	return loadText(t, "{title: T, cluster: {sync: local_disk}, steps: [{title: S, do: cut leader, "+step+"}, {title: S, expect: [wait 1m]}]}")
+	const format = "{title: T, cluster: {sync: local_disk}, steps: [{title: S, do: cut leader, %s}, {title: S, expect: [wait 1m]}]}"
+	return loadText(t, fmt.Sprintf(format, step))
 }
 
 func TestLossIsNotZeroUntilItIsCounted(t *testing.T) {

@@ -63,11 +63,6 @@ func Limit(electionTimeout time.Duration) time.Duration {
 	return max(limitTimeouts*electionTimeout, minLimit)
 }
 
-// IdleDiskLimit returns the time after which a disk fault counts although it delays no commit.
-func IdleDiskLimit(electionTimeout time.Duration) time.Duration {
-	return idleDiskTimeouts * electionTimeout
-}
-
 // Interval returns the period at which the caller must call [Detector.Observe].
 func Interval(electionTimeout time.Duration) time.Duration {
 	return min(electionTimeout, minLimit/limitTimeouts) / 8
@@ -219,7 +214,7 @@ func (d *Detector) reason(o Observation, stalled time.Duration) string {
 	switch {
 	case o.NoClients != "":
 		return o.NoClients
-	case diskDelaysCommits || o.DiskFaultTime >= IdleDiskLimit(timeout):
+	case diskDelaysCommits || o.DiskFaultTime >= idleDiskTimeouts*timeout:
 		return o.DiskFault
 	case stalled >= limit:
 		return fmt.Sprintf("%s has made no progress for %s: %s", d.cfg.Node, limit, describeStall(o))
