@@ -34,6 +34,7 @@ type View struct {
 	Book    []CatalogEntry // list of all lessons
 	Earlier []View         // final state of the previously run lessons
 	Scores  []Score        // scores of the audience, best first
+	Totals  []Total        `json:",omitempty"` // scores of a workshop's participant, also from earlier clusters
 	Talk    *TalkView      `json:",omitempty"` // nil unless the lesson continues by itself
 	// ClusterFlags holds the flags that select the lesson's own cluster in a baton command. It is empty if the
 	// lesson runs on the demo's cluster.
@@ -52,11 +53,12 @@ func (v *View) InProgress() bool {
 }
 
 // Grade returns whether step i has been graded, and whether the learner was right. A prediction is
-// graded when its step has passed. A repair is right if no wrong action preceded it.
+// graded when its step has passed. A repair is wrong from the first wrong action on. A grade must never change,
+// because a [Scorecard] keeps the first one.
 func (v *View) Grade(i int) (graded, right bool) {
 	s := &v.Steps[i]
 	if s.Repair {
-		return s.Ready, s.Ready && len(v.WrongActions) == 0
+		return s.Ready || len(v.WrongActions) > 0, s.Ready && len(v.WrongActions) == 0
 	}
 	hasPrediction := s.Ask != "" && s.Guess >= 0
 	answerIsKnown := s.Right >= 0

@@ -29,11 +29,12 @@ func (r Report) Text() string {
 	duration := r.To.Sub(r.From).Round(time.Second)
 	fmt.Fprintf(&b, "%s  %s (%v)  final state: %s\n", r.Cluster, r.period(), duration, r.Health)
 	r.writeProblems(&b)
-	r.writeMessages(&b)
-	r.writeTimeline(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Text())
 	}
+	r.Scores.writeText(&b)
+	r.writeMessages(&b)
+	r.writeTimeline(&b)
 	b.WriteString(OutagesText(r.Outages))
 	b.WriteString(FailoversText(r.Failovers))
 	r.writeComparison(&b)
@@ -169,11 +170,12 @@ func (r Report) Markdown() string {
 	for _, p := range r.warnings() {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
-	r.writeMessagesMarkdown(&b)
-	r.writeTimelineMarkdown(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())
 	}
+	r.Scores.writeMarkdown(&b)
+	r.writeMessagesMarkdown(&b)
+	r.writeTimelineMarkdown(&b)
 	r.writeOutagesMarkdown(&b)
 	for _, f := range r.Failovers {
 		b.WriteString("\n" + f.Markdown())
@@ -190,6 +192,9 @@ func (r Report) writeMessagesMarkdown(b *strings.Builder) {
 	m := r.Messages
 	if m == nil {
 		return
+	}
+	if len(r.Lessons) > 0 || len(r.Scores) > 0 { // the table is not part of the previous section
+		b.WriteString("\n## Messages\n")
 	}
 	b.WriteString("\nMessages since " + m.Since + ":\n")
 	b.WriteString("\n| sent | confirmed | received | removed | lost | duplicates | out of order | in doubt | resent |\n")

@@ -29,7 +29,8 @@ type Report struct {
 	*Verification // nil unless the run was a headless demo
 
 	Lessons   []Lesson      `json:"lessons,omitempty"`
-	Outages   []Outage      `json:"outages"` // includes those before From that the nodes have recorded
+	Scores    LessonScores  `json:"scores,omitempty"` // empty outside a workshop
+	Outages   []Outage      `json:"outages"`          // includes those before From that the nodes have recorded
 	Failovers []Failover    `json:"failovers"`
 	CatchUps  []CatchUp     `json:"catch_ups"`
 	Compared  []ActionStats `json:"compared"` // failover statistics by action

@@ -32,6 +32,17 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	return handouts
 }
 
+// scoresOf returns the scores of a workshop's participant. It returns nil outside a workshop.
+func scoresOf(l *data.Lesson) (scores runreport.LessonScores) {
+	if l == nil {
+		return nil
+	}
+	for _, total := range l.Totals {
+		scores = append(scores, runreport.LessonScore(total))
+	}
+	return scores
+}
+
 // omitRepetitions clears each paragraph that has appeared before, in the same or in an earlier handout.
 func omitRepetitions(handouts []runreport.Lesson) {
 	seen := map[string]bool{}

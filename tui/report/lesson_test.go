@@ -3,9 +3,11 @@ package report_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/lesson"
 	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/tuitest"
@@ -73,4 +75,14 @@ func TestHandoutPrintsEachParagraphOnce(t *testing.T) {
 			require.Equal(t, 1, strings.Count(text, paragraph), "%s\n%s", paragraph, text)
 		}
 	}
+}
+
+func TestHandoutOpensWithTheLessonAndItsScore(t *testing.T) {
+	s := tuitest.TwoFailovers()
+	s.Lesson = tuitest.Lesson().Lesson
+	s.Lesson.Totals = []lesson.Total{{Lesson: "transfer", Right: 1, Asked: 2, Completed: true}, {Lesson: "fencing", Asked: 1}}
+	r := report.New(s, s.Events, s.At.Add(-time.Hour))
+	const order = `(?s)Lesson: .*Score: 1 of 3\..*transfer: 1 of 2, completed.*fencing: 0 of 1, not completed.*Messages.*Timeline`
+	require.Regexp(t, order, r.Text())
+	require.Regexp(t, order, r.Markdown())
 }

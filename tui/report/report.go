@@ -30,6 +30,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		To:        s.At,
 		Health:    strings.ToLower(s.Health.Label()),
 		Lessons:   lessonsOf(s.Lesson),
+		Scores:    scoresOf(s.Lesson),
 		Failovers: []runreport.Failover{},
 		CatchUps:  catchUps(events, from),
 		Compared:  Compare(s),

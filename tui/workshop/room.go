@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"baton/demo/lesson"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -44,11 +45,14 @@ type Seat struct {
 	BasePort  int
 	Problem   string         // latest failure, such as a failed start or recording; "" if none
 	Snapshot  *data.Snapshot // latest snapshot; nil before the first one
+	// Scorecard must receive the results of the cluster's lessons. It outlasts the cluster and the seat.
+	Scorecard *lesson.Scorecard
 }
 
 // RoomConfig configures a [Room]. All fields are required.
 type RoomConfig struct {
-	Seats int // initial number of seats
+	Seats    int    // initial number of seats
+	ScoreDir string // directory for the file with the scores; the room creates it if necessary
 	// Open creates the cluster of a seat. It is never called concurrently. The room cancels ctx before
 	// it closes the cluster. The cluster may call warn at any time to report a failure.
 	Open func(ctx context.Context, seat Seat, warn func(error)) (*Cluster, error)
@@ -63,10 +67,18 @@ type Room struct {
 	assignMu sync.Mutex // assignMu serializes the operations that open or close clusters, and guards closed
 	closed   bool
 
+	scoreFile  scoreFile // its mutex is locked before mu
+	startSaver sync.Once
+	stopSaver  chan struct{}
+	saver      sync.WaitGroup
+
 	mu       sync.Mutex  // mu guards the fields below and the mutable fields of all occupants
 	seats    []*occupant // occupant of each seat; nil if the seat is free
 	finished []Seat      // final state of each closed cluster
 	assigned assignment
+
+	participants []participant // in the order of their first login
+	saveErr      error         // result of the latest attempt to save the scores
 }
 
 // occupant is a participant with a running cluster.
@@ -95,7 +107,7 @@ var (
 
 // NewRoom returns a room with free seats, numbered from 1. The caller must close it.
 func NewRoom(cfg RoomConfig) *Room {
-	return &Room{cfg: cfg, seats: make([]*occupant, cfg.Seats)}
+	return &Room{cfg: cfg, seats: make([]*occupant, cfg.Seats), stopSaver: make(chan struct{})}
 }
 
 // Join implements [serve.Seats]. A new user gets the first free seat. A returning user takes over the
@@ -204,6 +216,8 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	o := &occupant{user: user, cancel: cancel, seat: Seat{Number: number, Login: user.Name}}
+	o.seat.Scorecard = r.scorecardOf(user, number)
+	r.startSaver.Do(func() { r.saver.Go(r.runScoreSaver) })
 	warn := func(err error) {
 		r.mu.Lock()
 		o.seat.Problem = err.Error()
@@ -360,11 +374,16 @@ func (r *Room) WatchConfig(s Seat) (tui.Config, error) {
 }
 
 // Close stops all clusters concurrently and waits for them. It returns the final state of every
-// cluster that the room has run, ordered by seat number.
+// cluster that the room has run, ordered by seat number. The caller must then call [Room.SaveScores], because
+// the end of a lesson can change a score.
 func (r *Room) Close() ([]Seat, error) {
 	r.assignMu.Lock()
 	defer r.assignMu.Unlock()
+	if !r.closed {
+		close(r.stopSaver)
+	}
 	r.closed = true
+	defer r.saver.Wait()
 	all := r.occupants()
 	errs := forEach(all, func(o *occupant) error { return r.vacateSeat(o, context.Canceled) })
 	slices.SortStableFunc(r.finished, func(a, b Seat) int { return a.Number - b.Number })

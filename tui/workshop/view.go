@@ -65,6 +65,10 @@ func (m *Model) headerLines(taken, seats int) []string {
 		add(" join code " + t.Paint(style.Strong, m.cfg.JoinCode))
 	}
 	add(t.Paint(style.Dim, " host key "+info.Fingerprint))
+	if err := m.cfg.Room.scoreError(); err != nil {
+		text := component.Clean(err.Error()) + "; Baton keeps trying"
+		lines = append(lines, component.Paragraph(t, style.Bad, " ", text, m.w-1)...)
+	}
 	return lines
 }
 
@@ -201,12 +205,14 @@ func describeLastOutage(s *data.Snapshot) string {
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.
 // Between lessons, the progress is the loss that the last lesson has counted, if any.
 func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string) {
-	if l == nil || l.Name == "" && len(l.Earlier) == 0 {
+	if l == nil || len(l.Totals) == 0 {
 		return "", "", ""
 	}
 	right, asked := scoreOf(l)
 	score = fmt.Sprintf("%d/%d", right, asked)
 	switch {
+	case l.Name == "" && len(l.Earlier) == 0: // the seat has a new cluster
+		return "", "", score
 	case l.Name == "":
 		if lost := firstRunLoss(t, &l.Earlier[len(l.Earlier)-1]); lost != "" {
 			progress = "last: " + lost + " lost"
@@ -243,17 +249,16 @@ func stageProgress(m *lesson.MessageView) string {
 	return fmt.Sprintf("%d/%d", reached, len(m.Stages))
 }
 
-// scoreOf returns the correct and the graded answers of a participant, over all lessons.
+// scoreOf returns the points that a participant has won, and those with a result, over all lessons.
 func scoreOf(l *data.Lesson) (right, asked int) {
-	for _, view := range append([]data.Lesson{*l}, l.Earlier...) {
-		score := view.Score()
-		right += score.Right
-		asked += score.Asked
+	for _, total := range l.Totals {
+		right += total.Right
+		asked += total.Asked
 	}
 	return right, asked
 }
 
-// classTotals counts the participants who have completed the assignment, and the answers of all
+// classTotals counts the participants who have completed the assignment, and the points of all
 // participants. It returns "" if there is nothing to count.
 func classTotals(t style.Theme, seats []Seat, a assignment) string {
 	var done, right, asked int
@@ -266,7 +271,7 @@ func classTotals(t style.Theme, seats []Seat, a assignment) string {
 		seatRight, seatAsked := scoreOf(l)
 		right += seatRight
 		asked += seatAsked
-		hasBegun = hasBegun || l.Name != "" || len(l.Earlier) > 0
+		hasBegun = hasBegun || len(l.Totals) > 0
 		if a.isCompletedBy(*l) || slices.ContainsFunc(l.Earlier, a.isCompletedBy) {
 			done++
 		}
@@ -275,7 +280,7 @@ func classTotals(t style.Theme, seats []Seat, a assignment) string {
 		return ""
 	}
 	name := component.Cut(cmp.Or(a.lesson, "any lesson"), lessonWidth, t.Glyphs.Ellipsis)
-	return fmt.Sprintf("class: %d of %d done (%s), %d of %d answers correct", done, countTaken(seats), name, right, asked)
+	return fmt.Sprintf("class: %d of %d done (%s), %d of %d points", done, countTaken(seats), name, right, asked)
 }
 
 // answer is a participant's answer to one question, or the participant's repair of a hidden fault.
@@ -295,7 +300,7 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 		switch {
 		case right:
 			a.mark = t.Paint(style.Good, a.mark+t.Glyphs.OK)
-		case graded:
+		case graded || s.IsAnswerShown():
 			a.mark = t.Paint(style.Bad, a.mark+t.Glyphs.Down)
 		}
 		out = append(out, a)
@@ -332,7 +337,7 @@ func (m *Model) detailLines(s Seat) (lines []string) {
 	if s.Snapshot != nil && s.Snapshot.Lesson != nil {
 		answers := answersOf(t, s.Snapshot.Lesson)
 		if len(answers) > 0 {
-			lines = append(lines, "  "+t.Paint(style.Strong, "answers of "+s.Title()))
+			lines = append(lines, "  "+t.Paint(style.Strong, "answers of "+s.Title())+t.Paint(style.Dim, " (only first results count)"))
 		}
 		for _, a := range answers {
 			lines = append(lines, component.WrapHanging("  "+a.mark+" ", a.text, m.w-4)...)

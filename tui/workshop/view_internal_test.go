@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/lesson"
 	"baton/demo/runreport"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -26,7 +27,7 @@ func TestTableShowsTheLossThatTheSeatShows(t *testing.T) {
 // The second run of a lesson that compares sync modes starts the message counts again at zero.
 func TestTableShowsTheLossOfASyncModeLesson(t *testing.T) {
 	weak := runreport.SyncResult{Sync: "local_disk", Lost: 1485}
-	partition := data.Lesson{Name: "partition", Step: 2, Steps: []data.LessonStep{
+	partition := data.Lesson{Name: "partition", Step: 2, Totals: []lesson.Total{{Lesson: "partition"}}, Steps: []data.LessonStep{
 		{Results: runreport.SyncResults{weak}},
 		{Results: runreport.SyncResults{weak, {Sync: "quorum_disk"}}},
 	}}
@@ -43,7 +44,7 @@ func TestTableShowsTheLossOfASyncModeLesson(t *testing.T) {
 	require.Regexp(t, ` 3 *$`, row(), "a loss in the current run comes first")
 	seat.Snapshot.Ledger.Lost = 0
 
-	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{partition}}
+	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{partition}, Totals: partition.Totals}
 	require.Regexp(t, `last: 1 485 lost +0/0 +0 *$`, row(), "LOST describes the participant's own cluster again")
 
 	partition.Steps[0].Results = runreport.SyncResults{{LossUnknown: true}}
@@ -54,8 +55,11 @@ func TestTableShowsTheLossOfASyncModeLesson(t *testing.T) {
 func TestScoreStaysBetweenLessons(t *testing.T) {
 	ended := data.Lesson{Name: "transfer", Step: 1, Steps: []data.LessonStep{{Ask: "Who leads?", Choices: []string{"n1"}, Ready: true}}}
 	seat := Seat{Login: "ann", Snapshot: tuitest.MustState("healthy")}
-	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{ended}}
+	seat.Snapshot.Lesson = &data.Lesson{Earlier: []data.Lesson{ended}, Totals: []lesson.Total{{Right: 1, Asked: 1}}}
 	var m Model
 	require.Contains(t, m.seatCells(seat), "1/1")
-	require.Equal(t, "class: 1 of 1 done (any lesson), 1 of 1 answers correct", classTotals(style.Theme{}, []Seat{seat}, assignment{}))
+	require.Equal(t, "class: 1 of 1 done (any lesson), 1 of 1 points", classTotals(style.Theme{}, []Seat{seat}, assignment{}))
+
+	seat.Snapshot.Lesson.Earlier = nil
+	require.Contains(t, m.seatCells(seat), "1/1", "after a reset")
 }

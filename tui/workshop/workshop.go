@@ -265,7 +265,7 @@ func (m *Model) confirmFree(s Seat) tea.Cmd {
 func (m *Model) confirmReset(s Seat) tea.Cmd {
 	text := []string{
 		"The cluster is deleted with its messages and its lesson progress.",
-		s.Login + " keeps the seat and gets a new cluster.",
+		s.Login + " keeps the seat and the score, and gets a new cluster.",
 	}
 	return m.confirm(dialog.Ask("reset "+s.Title(), text...), func(context.Context) (string, error) {
 		return fmt.Sprintf("seat %d has a new cluster", s.Number), m.cfg.Room.ResetSeat(s)

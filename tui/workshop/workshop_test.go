@@ -29,6 +29,7 @@ type fixture struct {
 	t       *testing.T
 	room    *workshop.Room
 	screen  *workshop.Model
+	dir     string // directory of the scores
 	address string // address of the trainer's machine
 
 	mu    sync.Mutex
@@ -54,10 +55,11 @@ func (c fakeCluster) Do(_ context.Context, verb, _ string) error { return c.reco
 func (c fakeCluster) Start(_ context.Context, name string) error { return c.record(name) }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, address: "10.0.0.1"}
+	f := &fixture{t: t, address: "10.0.0.1", dir: t.TempDir()}
 	f.room = workshop.NewRoom(workshop.RoomConfig{
-		Seats: 2,
-		Open:  f.openCluster,
+		Seats:    2,
+		ScoreDir: f.dir,
+		Open:     f.openCluster,
 		CheckSeats: func(n int) error {
 			if n > 3 {
 				return errors.New("not enough memory")
@@ -307,28 +309,30 @@ func TestTableShowsAnswersAndScores(t *testing.T) {
 	}
 	seats := f.room.Seats()
 	*seats[0].Snapshot.Lesson = lesson.View{
-		Name:    "fencing",
-		Step:    3,
-		Steps:   []lesson.StepView{question(1, 1), question(0, 1), question(0, -1), question(-1, -1), question(-1, -1)},
-		Earlier: []lesson.View{{Steps: []lesson.StepView{question(0, 0)}}},
+		Name:   "fencing",
+		Step:   3,
+		Steps:  []lesson.StepView{question(1, 1), question(0, 1), question(0, -1), question(-1, -1), question(-1, -1)},
+		Totals: []lesson.Total{{Right: 1, Asked: 1}, {Right: 1, Asked: 2}},
 	}
 	*seats[1].Snapshot.Lesson = lesson.View{
 		Name:         "on-call",
 		Step:         2,
 		Steps:        []lesson.StepView{{Repair: true, Ready: true}, question(1, 1)},
 		WrongActions: []string{"restart n2", "heal n3"},
+		Totals:       []lesson.Total{{Right: 1, Asked: 2}},
 	}
 	frame := f.press()
 	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 `, frame)
 	require.Regexp(t, `bob +degraded +on-call failed +fix\+2✗ b✓ +1/2 `, frame)
-	require.Contains(t, frame, "class: 0 of 2 done (any lesson), 3 of 5 answers correct")
+	require.Contains(t, frame, "class: 0 of 2 done (any lesson), 3 of 5 points")
 	require.Contains(t, frame, "a✗ What happens? nothing")
 	require.Contains(t, f.press("down"), "2 wrong actions: restart n2, heal n3")
 
-	*seats[0].Snapshot.Lesson = lesson.View{Name: "fencing", Step: 1, Steps: []lesson.StepView{question(0, 1)}}
+	*seats[0].Snapshot.Lesson = lesson.View{Name: "fencing", Step: 1, Steps: []lesson.StepView{question(-1, 1)}}
+	seats[0].Snapshot.Lesson.Totals = []lesson.Total{{Asked: 1}}
 	frame = f.press()
-	require.Regexp(t, `ann +degraded +fencing done +a✗ +0/1 `, frame)
-	require.Contains(t, frame, "class: 1 of 2 done (any lesson), 1 of 3 answers correct")
+	require.Regexp(t, `ann +degraded +fencing done +\?✗ +0/1 `, frame)
+	require.Contains(t, frame, "class: 1 of 2 done (any lesson), 1 of 3 points")
 }
 
 func TestClassCountFollowsTheAssignedLesson(t *testing.T) {
@@ -344,6 +348,7 @@ func TestClassCountFollowsTheAssignedLesson(t *testing.T) {
 			Begun: progress.Begun,
 		})
 		*progress = lesson.View{Name: name, Step: step, Steps: make([]lesson.StepView, 1), Begun: at, Earlier: earlier}
+		progress.Totals = []lesson.Total{{Lesson: "failover"}}
 	}
 	const running, finished = 0, 1
 

@@ -25,7 +25,8 @@ func (o *ownRuns) watch(title string, snapshot func() *data.Snapshot) (end func(
 		s := snapshot()
 		r := report.New(s, s.Events, began)
 		r.Cluster = `the cluster of the lesson "` + title + `"`
-		r.Lessons = nil // the report of the demo has the steps
+		r.Lessons = nil // the report of the demo has the steps and the scores
+		r.Scores = nil
 		if r.Messages != nil {
 			r.Messages.Since = "the start of the lesson"
 		}

@@ -58,15 +58,16 @@ func (c *Course) Reveal() {
 	}
 }
 
-// scoresLocked returns the scores of all voters over all lessons, best first. The caller must hold
-// c.mu.
+// scoresLocked returns the scores of all voters over all lessons, best first. Only a voter's first result of each
+// question counts. The caller must hold c.mu.
 func (c *Course) scoresLocked() []lesson.Score {
 	byVoter := map[string]*lesson.Score{}
+	counted := map[ballot]bool{}
 	for _, run := range append(slices.Clone(c.mu.earlier), c.mu.current) {
 		if run == nil {
 			continue
 		}
-		c.countVotesLocked(run, byVoter)
+		c.countVotesLocked(run, byVoter, counted)
 	}
 	var scores []lesson.Score
 	for _, s := range byVoter {
@@ -82,15 +83,24 @@ func (c *Course) scoresLocked() []lesson.Score {
 	return scores
 }
 
-// countVotesLocked adds the votes on the passed steps of a lesson to the scores of the voters. The caller
-// must hold c.mu.
-func (c *Course) countVotesLocked(run *lessonRun, byVoter map[string]*lesson.Score) {
-	steps := run.Session.View().Steps
+// ballot identifies the votes of one voter on one question, in all runs of a lesson.
+type ballot struct {
+	voter string
+	point lesson.Point
+}
+
+// countVotesLocked adds the votes on the passed steps of a lesson to the scores of the voters, unless they are
+// already counted. The caller must hold c.mu.
+func (c *Course) countVotesLocked(run *lessonRun, byVoter map[string]*lesson.Score, counted map[ballot]bool) {
+	view := run.Session.View()
+	steps := view.Steps
 	for i, p := range run.polls {
 		for voter, choice := range p.votes {
-			if steps[i].Right < 0 { // the step has not passed yet
+			b := ballot{voter, view.Point(i)}
+			if !steps[i].IsAnswerShown() || counted[b] {
 				continue
 			}
+			counted[b] = true
 			if byVoter[voter] == nil {
 				byVoter[voter] = &lesson.Score{Name: c.mu.names[voter]}
 			}

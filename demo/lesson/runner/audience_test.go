@@ -38,7 +38,7 @@ func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 			}}
 		},
 	}
-	c := NewCourse(t.Context(), CourseConfig{})
+	c := NewCourse(t.Context(), CourseConfig{Scorecard: &lesson.Scorecard{}})
 	c.mu.current = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: map[int]poll{}}
 	look := func() { c.mu.current.Poll(t.Context()) }
 	anna := c.Voter("1", "anna")
@@ -81,6 +81,23 @@ func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 	w.facts.Leader = "n2"
 	look()
 	require.Equal(t, []lesson.Score{{Name: "anna", Right: 1, Asked: 1}, {Name: "bert", Asked: 1}}, c.View().Scores)
+
+	// In a second run, everyone knows the answer. Only cleo has no result yet.
+	first := c.View().Totals
+	w.facts.Leader = "n1"
+	c.setCurrent(&lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: map[int]poll{}})
+	look()
+	right = slices.Index(c.View().Steps[0].Choices, "another")
+	for _, guess := range []func(int){anna.Guess, bert.Guess, cleo.Guess, c.Guess} {
+		guess(right)
+	}
+	require.NoError(t, c.Act(t.Context()))
+	w.facts.Leader = "n2"
+	look()
+	want := []lesson.Score{{Name: "anna", Right: 1, Asked: 1}, {Name: "cleo", Right: 1, Asked: 1}, {Name: "bert", Asked: 1}}
+	require.Equal(t, want, c.View().Scores)
+	require.Equal(t, 1, first[0].Asked)
+	require.Equal(t, first, c.View().Totals)
 }
 
 func TestCatalogMarksLessonsThatNeedTheirOwnCluster(t *testing.T) {
