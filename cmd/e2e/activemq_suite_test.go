@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,7 +27,10 @@ var (
 const suitePatience = 3 * time.Minute
 
 // TestActiveMQSuite runs ActiveMQ's own tests, with a new broker for each class. Only the tests
-// listed in docs/reference/openwire.md may fail. That page also explains how to run the suite.
+// listed in testdata/jms/suite/failures.txt may fail. To run it with Baton, or with "-suite activemq":
+//
+//	.ci/setup && eval "$(.ci/setup --env)"
+//	go test ./cmd/e2e -v -parallel 6 -run TestActiveMQSuite -suite baton
 func TestActiveMQSuite(t *testing.T) {
 	if *suiteBroker == "" {
 		t.Skip("takes minutes: runs with -suite baton")
@@ -34,7 +38,7 @@ func TestActiveMQSuite(t *testing.T) {
 	require.Contains(t, []string{"baton", "activemq"}, *suiteBroker)
 	classes, err := os.ReadFile(*suiteClasses)
 	require.NoError(t, err)
-	reasons, err := os.ReadFile(filepath.Join(docsDir, "reference", "openwire.md"))
+	failures, err := os.ReadFile(filepath.Join("testdata", "jms", "suite", "failures.txt"))
 	require.NoError(t, err)
 	java := javac(t, filepath.Join("testdata", "jms", "suite"), "suite")
 	result := regexp.MustCompile(`(?m)^(ok|failed) (\w+).*`)
@@ -50,7 +54,7 @@ func TestActiveMQSuite(t *testing.T) {
 				switch {
 				case r[1] == "ok":
 					passed.Add(1)
-				case strings.Contains(string(reasons), "`"+class+"."+r[2]+"`"):
+				case slices.Contains(strings.Split(string(failures), "\n"), class+"."+r[2]):
 					t.Log(class, r[0])
 				default:
 					t.Error(class, r[0])
