@@ -71,6 +71,14 @@ func batonBroker(t *testing.T, flags ...string) brokerCommand {
 	}
 }
 
+// originalBroker returns the command of ActiveMQ 5.15 with the Replicated LevelDB Store. Its distribution lacks one of
+// Guava's libraries. To install it:
+//
+//	export BATON_ORIGINAL=/tmp/apache-activemq-5.15.16 BATON_JAVA8=/tmp/jdk8/bin/java
+//	micromamba create -y -p /tmp/jdk8 -c conda-forge openjdk=8
+//	mvn dependency:copy -Dartifact=org.apache.activemq:apache-activemq:5.15.16:tar.gz:bin -DoutputDirectory=/tmp
+//	tar -xzf "$BATON_ORIGINAL-bin.tar.gz" -C /tmp
+//	mvn dependency:copy -Dartifact=com.google.guava:failureaccess:1.0.1 -DoutputDirectory="$BATON_ORIGINAL/lib"
 func originalBroker(t *testing.T, sync string) brokerCommand {
 	home := os.Getenv("BATON_ORIGINAL")
 	if home == "" {

@@ -21,7 +21,8 @@ import (
 
 // site is a workstation and five Debian hosts, 10.0.0.1 to 10.0.0.5, on which a test follows the manual.
 // Each is a container that boots with systemd, and has its own network, processes and disk. Several sites
-// can share a machine. testdata/host-image builds their root file system.
+// can share a machine. testdata/host-image builds their root file system, which takes a few minutes the first time.
+// A power failure kills the processes of a host, but does not discard unflushed writes.
 //
 // To test a procedure, add a function like this one to manual_linux_test.go:
 //

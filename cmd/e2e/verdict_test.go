@@ -33,6 +33,9 @@ const (
 
 // For each fault of the demo, baton status and the console agree with an independent client and with
 // the remaining redundancy. They show every running node. After the repair, they report no problem.
+// The test also checks the detection times of the manual. To run one scenario and print its verdicts:
+//
+//	BATON_TESTS=all BATON_EXHAUSTIVE=1 go test -v -run 'TestVerdictAgreesWithReality/^cut:leader$' ./cmd/e2e
 func TestVerdictAgreesWithReality(t *testing.T) {
 	batontest.Long(t, "injects every fault into its own cluster")
 	t.Parallel()
