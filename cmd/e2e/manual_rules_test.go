@@ -123,6 +123,15 @@ func TestProceduresKeepAnEarlierBackup(t *testing.T) {
 	require.NotZero(t, backups)
 }
 
+// The remedy for a refused restore names step 3, and does not know the platform.
+func TestProceduresSetTheRestoredPathInStep3(t *testing.T) {
+	for _, heading := range []string{"Restore", "Restore with Docker Compose", "Restore in Kubernetes"} {
+		steps := manualSteps(t, "operations/disaster-recovery.md", heading)
+		step := 1 + slices.IndexFunc(steps, func(step string) bool { return strings.Contains(step, "--zk-path") })
+		assert.Equal(t, 3, step, heading)
+	}
+}
+
 // An interactive zsh passes a comment to the command as arguments, and its "jobs -p" also prints the command lines.
 // A section that starts with a block of variables is a procedure, which requires bash.
 func TestExamplesOfTheManualWorkInZsh(t *testing.T) {
