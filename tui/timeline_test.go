@@ -14,6 +14,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 	"baton/tui/recording"
@@ -199,7 +200,7 @@ func TestTimelineNamesThePausedConsumerOnce(t *testing.T) {
 	s.Queues = []data.QueueRow{*s.QueueByName("payments")}
 	s.Queues[0].OutRate = 0
 	s.Ledger.PausedQueue = "payments"
-	s.History = data.History{data.NewSample(nil, s)}
+	s.History = history.History{data.NewSample(nil, s)}
 	view := startModel(configFor(plain(), s), s, 80, 24).View()
 	require.Contains(t, view, "the demo paused the payments consumer")
 	require.Equal(t, 1, strings.Count(view, "pause"))

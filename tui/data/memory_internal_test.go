@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 )
 
 // simulatedRun feeds simulated time and data into a Source that is not running. Each step is 250 ms
@@ -123,7 +124,7 @@ func TestSourceMemoryIsBounded(t *testing.T) {
 	last := d.held[len(d.held)-1]
 	require.Equal(t, 2*(d.step/20), len(last.Events), "all of them")
 	require.Equal(t, 3, last.Chains.Replicas, "compared before the points were dropped")
-	require.LessOrEqual(t, len(last.History), historyLength)
+	require.LessOrEqual(t, len(last.History), history.SamplesMax)
 	require.Len(t, last.Queues[0].Trend, TrendLength)
 	runtime.KeepAlive(d)
 }
@@ -133,7 +134,7 @@ func TestSnapshotIsImmutable(t *testing.T) {
 	d := newSimulatedRun(t)
 	type copied struct {
 		snap    *Snapshot
-		history History
+		history history.History
 		trend   []float64
 		events  []adminapi.Event
 	}

@@ -75,19 +75,6 @@ func TestOutageStaysListedUntilItsEndIsRecorded(t *testing.T) {
 	require.Empty(t, l.update(serving, nil, next, false), "the record is overdue")
 }
 
-func TestHistoryCoversOnlyObservedTimes(t *testing.T) {
-	serving := []NodeSample{{Activity: Serving}}
-	h := History{
-		{From: 10, To: 10, Nodes: serving, AfterGap: true},
-		{From: 20, To: 20, Nodes: []NodeSample{{Activity: Silent}}},
-		{From: 30, To: 30, Nodes: serving},
-		{From: 40, To: 40, Nodes: serving, AfterGap: true},
-	}
-	for ms, want := range map[int64]bool{5: false, 15: true, 25: false, 35: false, 45: true} {
-		require.Equal(t, want, h.Covers(time.UnixMilli(ms)), ms)
-	}
-}
-
 func TestEventsAreOnTheClockOfTheConsole(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		now := time.Now().Add(time.Hour)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/data"
 	"baton/tui/tuitest"
@@ -30,7 +31,7 @@ func stalled(queue string, since int) health.Problem {
 }
 
 // step adds the snapshot of second n. The function change may be nil.
-func (p *problemScript) step(n int, change func(*data.Snapshot), problems ...health.Problem) []data.Episode {
+func (p *problemScript) step(n int, change func(*data.Snapshot), problems ...health.Problem) []history.Episode {
 	s := tuitest.Healthy()
 	s.Derive()
 	s.At = second(n)

@@ -37,6 +37,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/broker/destination"
 	"baton/node/health"
 	"baton/node/pkg/escape"
@@ -85,9 +86,9 @@ type Snapshot struct {
 	WritesEnd    uint64
 	LeaderCommit uint64
 
-	History History // what the console has observed up to this snapshot
+	History history.History // what the console has observed up to this snapshot
 	// ProblemLog holds the current and the ended problems. It is nil in a recording without that part.
-	ProblemLog *ProblemLog
+	ProblemLog *history.ProblemLog
 	// Actions holds the newest events for which [IsAction] is true, oldest first. Other events do not displace them.
 	Actions []adminapi.Event
 

@@ -16,7 +16,7 @@
 //     cluster has started or ended. Its events and log lines replace all earlier ones.
 //   - parts: the parts that changed since the previous frame. A null part was removed.
 //   - events, logs: the events and log lines that are new in this frame.
-//   - samples: the samples of [data.History] that are new in this frame. The first frame of a gzip member and a
+//   - samples: the samples of [history.History] that are new in this frame. The first frame of a gzip member and a
 //     frame with switch have the whole history.
 //
 // The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "outages", "servers",

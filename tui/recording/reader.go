@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/tui/component"
 	"baton/tui/data"
 )
@@ -50,7 +51,7 @@ type frame struct {
 	events, logs int // total numbers of events and log lines up to this frame
 	// The first foreignEvents events and foreignLogs log lines belong to other clusters than this frame shows.
 	foreignEvents, foreignLogs int
-	history                    data.History
+	history                    history.History
 	switches                   int              // number of changes of the cluster up to this frame
 	actions                    []adminapi.Event // newest actions on this cluster; frames share the backing array
 }
@@ -183,7 +184,7 @@ func (l *loader) addFrame(line []byte) error {
 		Switch  bool
 		Events  []adminapi.Event
 		Logs    []data.LogLine
-		Samples []data.Sample
+		Samples []history.Sample
 	}
 	if err := json.Unmarshal(line, &f); err != nil {
 		return err
@@ -197,12 +198,12 @@ func (l *loader) addFrame(line []byte) error {
 		f.T = max(f.T, previous.t) // the clock may have moved backward
 	}
 	foreignEvents, foreignLogs := previous.foreignEvents, previous.foreignLogs
-	history, switches, actions := previous.history, previous.switches, previous.actions
+	samples, switches, actions := previous.history, previous.switches, previous.actions
 	if f.Switch {
 		switches++
 		actions = nil
 		foreignEvents, foreignLogs = previous.events, previous.logs
-		history = nil
+		samples = nil
 	}
 	cost := itemCost + l.addEventsAndLogs(f.Events, f.Logs)
 	for _, e := range l.events[len(l.events)-len(f.Events):] {
@@ -212,7 +213,7 @@ func (l *loader) addFrame(line []byte) error {
 		}
 	}
 	for _, sample := range data.Sanitized(f.Samples) {
-		history = history.Append(sample)
+		samples = samples.Append(sample)
 		cost += sampleCost(sample)
 	}
 	l.block.cost += cost
@@ -224,7 +225,7 @@ func (l *loader) addFrame(line []byte) error {
 		line:          l.count,
 		events:        l.skipped.events + len(l.events),
 		logs:          l.skipped.logs + len(l.logs),
-		history:       history,
+		history:       samples,
 		switches:      switches,
 		actions:       actions,
 		foreignEvents: foreignEvents,
@@ -268,7 +269,7 @@ func eventCost(e adminapi.Event) int {
 }
 
 // sampleCost returns the estimated memory for a sample and for its copies in compacted histories, in bytes.
-func sampleCost(s data.Sample) int {
+func sampleCost(s history.Sample) int {
 	cost := 2*itemCost + len(s.Winner)
 	for _, n := range s.Nodes {
 		cost += 3*memberBytes + len(n.ID) + len(n.Leader)

@@ -16,6 +16,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/atomicfile"
 	"baton/tui/data"
 )
@@ -43,15 +44,15 @@ type Writer struct {
 	last        map[string][]byte
 	frames      int
 	events      map[eventKey]struct{}
-	eventsTotal uint64            // Snapshot.EventsTotal of the last frame
-	logs        uint64            // sequence number of the last written log line
-	historyEnd  int64             // end of the last written sample, in Unix milliseconds
-	queuesAt    time.Time         // time at which the queues were last written
-	rows        []data.QueueRow   // queue rows that were last written
-	failovers   []failover.Run    // failovers that were last written
-	outages     []failover.Outage // outages that were last written
-	problems    *data.ProblemLog  // problem log that was last written
-	znodes      *data.Znodes      // znodes that were last written
+	eventsTotal uint64              // Snapshot.EventsTotal of the last frame
+	logs        uint64              // sequence number of the last written log line
+	historyEnd  int64               // end of the last written sample, in Unix milliseconds
+	queuesAt    time.Time           // time at which the queues were last written
+	rows        []data.QueueRow     // queue rows that were last written
+	failovers   []failover.Run      // failovers that were last written
+	outages     []failover.Outage   // outages that were last written
+	problems    *history.ProblemLog // problem log that was last written
+	znodes      *data.Znodes        // znodes that were last written
 
 	mu struct {
 		sync.Mutex
@@ -188,7 +189,7 @@ type frameLine struct {
 	Parts   map[string]json.RawMessage `json:"parts,omitempty"`
 	Events  []adminapi.Event           `json:"events,omitempty"`
 	Logs    logLines                   `json:"logs,omitempty"`
-	Samples data.History               `json:"samples,omitempty"`
+	Samples history.History            `json:"samples,omitempty"`
 }
 
 // logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
@@ -265,14 +266,14 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 }
 
 // frameTime returns the time of the next frame since Header.At. The result never decreases. It follows the wall
-// clock, because the times in the parts do. After a step back of more than [data.ClockStepMax], it follows the
+// clock, because the times in the parts do. After a step back of more than [history.ClockStepMax], it follows the
 // monotonic clock, so that the frames remain playable.
 func (w *Writer) frameTime(s *data.Snapshot) time.Duration {
 	wall := s.At.Round(0).Sub(w.cfg.Header.At) // Round(0) strips the monotonic clock reading
 	if w.previous == nil {
 		return wall
 	}
-	if wall < w.elapsed-data.ClockStepMax {
+	if wall < w.elapsed-history.ClockStepMax {
 		return w.elapsed + max(0, s.At.Sub(w.previous.At))
 	}
 	return max(wall, w.elapsed)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/demo/runreport"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 )
@@ -49,7 +50,7 @@ func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
 }
 
 // observationNote returns the entry that states what the timeline lacks.
-func observationNote(log *data.ProblemLog) runreport.Entry {
+func observationNote(log *history.ProblemLog) runreport.Entry {
 	text := "The console began to observe the cluster. Problems that ended earlier are not listed. " +
 		"The audit log has the actions of other consoles and commands."
 	if log.Dropped > 0 {
@@ -59,7 +60,7 @@ func observationNote(log *data.ProblemLog) runreport.Entry {
 }
 
 // problemEntries returns the entry for the start of a problem, and the one for its end if it has ended.
-func problemEntries(e *data.Episode, now time.Time) []runreport.Entry {
+func problemEntries(e *history.Episode, now time.Time) []runreport.Entry {
 	duration := e.DurationText(now)
 	begin := runreport.Entry{At: e.Start, Kind: runreport.EntryProblem, Text: e.Severity.Label() + " " + e.Label + ": " + e.Cause}
 	const minDelay = 2 * time.Second
@@ -75,7 +76,7 @@ func problemEntries(e *data.Episode, now time.Time) []runreport.Entry {
 		end.Text += "; last report: " + e.LastCause
 	}
 	if e.EndUnknown {
-		end.Text += " (" + data.EndUnknownText + ")"
+		end.Text += " (" + history.EndUnknownText + ")"
 	}
 	return []runreport.Entry{begin, end}
 }

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/data"
 	"baton/tui/report"
@@ -21,7 +22,7 @@ func TestTimelineHasOneOrderOfTime(t *testing.T) {
 	s := tuitest.MustState("healthy")
 	s.At = minute(10)
 	s.Problems = []health.Problem{{Count: 1}}
-	s.ProblemLog = &data.ProblemLog{Since: minute(-5), Episodes: []data.Episode{
+	s.ProblemLog = &history.ProblemLog{Since: minute(-5), Episodes: []history.Episode{
 		{Kind: health.ConsumerStalled, Severity: health.Warning, Label: "[a](b)|", Cause: "stalled", Start: minute(-9), End: minute(3)},
 		{Kind: health.QueuePaused, Severity: health.Warning, Label: "orders", Cause: "paused", Start: minute(4), Listed: minute(5)},
 	}}

@@ -3,15 +3,15 @@ package timeline
 import (
 	"time"
 
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
-	"baton/tui/data"
 	"baton/tui/style"
 )
 
 // axis maps times to columns. All times are Unix times in milliseconds.
 type axis struct {
-	columns []data.Sample
+	columns []history.Sample
 	step    int64 // duration of a column
 	start   int64 // start of the first column
 	begin   int64 // time from which the history is shown; it can precede start
@@ -25,9 +25,9 @@ const (
 
 // newAxis returns an axis of w columns that ends with the history. It has the finest step with which it covers the
 // time from since on. If since is zero, it covers the history, but not much more than minWindow.
-func newAxis(h data.History, w int, since time.Time) axis {
+func newAxis(h history.History, w int, since time.Time) axis {
 	if len(h) == 0 {
-		return axis{columns: make([]data.Sample, w), step: finestStep}
+		return axis{columns: make([]history.Sample, w), step: finestStep}
 	}
 	a := axis{step: finestStep, begin: h[0].From}
 	if !since.IsZero() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -65,7 +66,7 @@ type look struct {
 
 // lookOf returns the appearance of an activity. The three kinds of leaders have bars, which differ in their glyphs
 // if the theme has no colors.
-func (d *drawing) lookOf(a data.Activity) look {
+func (d *drawing) lookOf(a history.Activity) look {
 	bar := func(monochrome rune, role style.Role) look {
 		if d.Theme.Level == style.Colour {
 			return look{cell{' ', role}, role, true}
@@ -74,21 +75,21 @@ func (d *drawing) lookOf(a data.Activity) look {
 	}
 	g := d.glyphs
 	switch a {
-	case data.Unobserved:
+	case history.Unobserved:
 		return look{}
-	case data.Serving:
+	case history.Serving:
 		return look{cell{g.bar, style.Good}, style.GoodBar, true}
-	case data.Stalled, data.Inquorate:
+	case history.Stalled, history.Inquorate:
 		return bar('!', style.WarnBadge)
-	case data.Replaced:
+	case history.Replaced:
 		return bar('x', style.BadBadge)
-	case data.Following:
+	case history.Following:
 		return look{cell{g.line, style.Faded}, style.Dim, false}
-	case data.Electing, data.Starting:
+	case history.Electing, history.Starting:
 		return look{cell{g.dash, style.Accent}, style.Accent, false}
-	case data.CatchingUp:
+	case history.CatchingUp:
 		return look{cell{g.thick, style.Warn}, style.Warn, false}
-	case data.Down:
+	case history.Down:
 		return look{cell{g.dots, style.Bad}, style.Bad, false}
 	}
 	return look{cell{g.dots, style.Warn}, style.Warn, false}
@@ -96,11 +97,11 @@ func (d *drawing) lookOf(a data.Activity) look {
 
 // drawActivities draws the line or the bar of a node. It marks the column in which the node went down.
 func (d *drawing) drawActivities(lane *row, id string) {
-	previous := data.Unobserved
+	previous := history.Unobserved
 	for x := range d.axis.columns {
 		activity := d.axis.columns[x].Node(id).Activity
 		lane.plot[x] = d.lookOf(activity).cell
-		wentDown := activity == data.Down && previous != data.Unobserved && previous < data.Silent
+		wentDown := activity == history.Down && previous != history.Unobserved && previous < history.Silent
 		hasFailoverMark := slices.ContainsFunc(d.marks, func(m mark) bool { return m.x == x-1 && m.LeaderBefore == id })
 		if wentDown && !hasFailoverMark {
 			lane.plot.write(x, d.Theme.Glyphs.Down, style.Bad)
@@ -112,7 +113,7 @@ func (d *drawing) drawActivities(lane *row, id string) {
 // labelActivities names each activity of a node where it lasts long enough.
 func (d *drawing) labelActivities(lane *row, id string) {
 	type state struct {
-		activity data.Activity
+		activity history.Activity
 		leader   string
 		epoch    uint64
 	}
@@ -120,9 +121,9 @@ func (d *drawing) labelActivities(lane *row, id string) {
 		c := &d.axis.columns[x]
 		n := c.Node(id)
 		switch n.Activity {
-		case data.Serving:
+		case history.Serving:
 			return state{activity: n.Activity, epoch: c.Epoch}
-		case data.Following:
+		case history.Following:
 			return state{activity: n.Activity, leader: n.Leader}
 		}
 		return state{activity: n.Activity}
@@ -131,7 +132,7 @@ func (d *drawing) labelActivities(lane *row, id string) {
 		st := stateAt(s.from)
 		texts := activityNames[st.activity]
 		switch {
-		case st.activity == data.Serving:
+		case st.activity == history.Serving:
 			texts = append([]string{"leader of epoch " + strconv.FormatUint(st.epoch, 10)}, texts...)
 		case st.leader != "":
 			texts = append([]string{"follows " + st.leader}, texts...)
@@ -145,19 +146,19 @@ func (d *drawing) labelActivities(lane *row, id string) {
 }
 
 // activityNames holds the labels of each activity of a node, longest first.
-var activityNames = map[data.Activity][]string{
-	data.Serving:    {"leader"},
-	data.Following:  {"follower"},
-	data.Electing:   {"election"},
-	data.CatchingUp: {"behind"}, // the lag may shrink or grow
-	data.Stalled:    {"stalled"},
-	data.Inquorate:  {"leads without a quorum", "no quorum"},
-	data.Replaced:   {"stale: claims to lead", "stale"},
-	data.Starting:   {"starting"},
-	data.Excluded:   {"cannot join"},
-	data.Silent:     {"no answer"},
-	data.Paused:     {"paused"},
-	data.Down:       {"down"},
+var activityNames = map[history.Activity][]string{
+	history.Serving:    {"leader"},
+	history.Following:  {"follower"},
+	history.Electing:   {"election"},
+	history.CatchingUp: {"behind"}, // the lag may shrink or grow
+	history.Stalled:    {"stalled"},
+	history.Inquorate:  {"leads without a quorum", "no quorum"},
+	history.Replaced:   {"stale: claims to lead", "stale"},
+	history.Starting:   {"starting"},
+	history.Excluded:   {"cannot join"},
+	history.Silent:     {"no answer"},
+	history.Paused:     {"paused"},
+	history.Down:       {"down"},
 }
 
 // drawLag draws how many bytes a node was behind, in its rows above the lane. If it has only the lane, the chart
@@ -174,9 +175,9 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 		}
 		role := style.FadedWarn
 		switch n.Activity {
-		case data.Following, data.Electing:
+		case history.Following, history.Electing:
 			role = style.Faded
-		case data.CatchingUp:
+		case history.CatchingUp:
 			role = style.Warn
 		}
 		d.drawBar(chart, x, float64(n.Behind)/float64(scale), role)

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
-	"baton/tui/data"
 	"baton/tui/style"
 )
 
@@ -77,7 +77,7 @@ func (d *drawing) drawHandover(m mark) {
 	successor := d.laneOf(m.LeaderAfter)
 	if successor != nil {
 		x := max(m.x, d.axis.columnOf(m.End()))
-		if x > m.x && d.axis.columns[x].Node(m.LeaderAfter).Activity == data.Serving {
+		if x > m.x && d.axis.columns[x].Node(m.LeaderAfter).Activity == history.Serving {
 			x-- // keep the start of the bar and its label
 		}
 		successor.plot.write(x, d.Theme.Glyphs.Vote, style.Good)

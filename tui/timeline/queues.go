@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -16,8 +17,8 @@ import (
 const minDepthScale = 100
 
 // visibleDepths returns the range of the depth of each queue within the axis, by name.
-func (d *drawing) visibleDepths() map[string]data.QueueSample {
-	depths := map[string]data.QueueSample{}
+func (d *drawing) visibleDepths() map[string]history.QueueSample {
+	depths := map[string]history.QueueSample{}
 	for x := range d.axis.columns {
 		for _, q := range d.axis.columns[x].Queues {
 			depths[q.Name] = depths[q.Name].Merge(q)
@@ -27,8 +28,8 @@ func (d *drawing) visibleDepths() map[string]data.QueueSample {
 }
 
 // selectQueues returns the queues that get a lane. It sorts them by name, so that the lanes do not swap their places.
-func (d *drawing) selectQueues(depths map[string]data.QueueSample) []*data.QueueRow {
-	limit := min(d.heights.queues, data.HistoryQueues)
+func (d *drawing) selectQueues(depths map[string]history.QueueSample) []*data.QueueRow {
+	limit := min(d.heights.queues, history.QueuesMax)
 	queues := data.RankQueues(d.Queues, limit, func(q *data.QueueRow) (low, high uint64) {
 		return depths[q.Name].Low, depths[q.Name].Depth
 	})
@@ -91,7 +92,7 @@ func (d *drawing) drawQueues() {
 // drawDepth draws the chart of a queue, and states a peak that has passed. The few messages that pass through a
 // busy queue are drawn as a dim baseline.
 func (d *drawing) drawDepth(rows []*row, q *data.QueueRow, scale uint64) {
-	var peak data.QueueSample
+	var peak history.QueueSample
 	peakColumn := 0
 	for x := range d.axis.columns {
 		sample, known := d.axis.columns[x].Queue(q.Name)

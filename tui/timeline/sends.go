@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
-	"baton/tui/data"
 	"baton/tui/style"
 )
 
@@ -62,7 +62,7 @@ func sendScale(rates []float64) float64 {
 
 // sendRates returns the messages per second of each column, or -1 if they are unknown. A column that is too short
 // for a new status of its leader continues the previous rate.
-func sendRates(columns []data.Sample) []float64 {
+func sendRates(columns []history.Sample) []float64 {
 	rates := slices.Repeat([]float64{-1}, len(columns))
 	for x := range columns {
 		c := &columns[x]
@@ -78,8 +78,8 @@ func sendRates(columns []data.Sample) []float64 {
 	return rates
 }
 
-func hasServingLeader(c *data.Sample) bool {
-	return slices.ContainsFunc(c.Nodes, func(n data.NodeSample) bool { return n.Activity == data.Serving })
+func hasServingLeader(c *history.Sample) bool {
+	return slices.ContainsFunc(c.Nodes, func(n history.NodeSample) bool { return n.Activity == history.Serving })
 }
 
 // drawCounts writes the present rate beside the chart. In a demo, it adds the numbers of confirmed and lost messages.

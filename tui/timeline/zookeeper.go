@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/node/adminapi/history"
 	"baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -24,18 +25,18 @@ func (d *drawing) drawZooKeeper() {
 	columns := d.axis.columns
 	for x := range columns {
 		lane.plot[x] = d.lookOf(columns[x].ZooKeeper).cell
-		if columns[x].ZooKeeper == data.Serving {
+		if columns[x].ZooKeeper == history.Serving {
 			lane.plot[x] = cell{d.glyphs.thick, d.epochRole(columns[x].Epoch)}
 		}
 	}
 
 	type state struct {
-		activity data.Activity
+		activity history.Activity
 		epoch    uint64
 	}
 	stateAt := func(x int) state {
-		if columns[x].ZooKeeper == data.Serving {
-			return state{data.Serving, columns[x].Epoch}
+		if columns[x].ZooKeeper == history.Serving {
+			return state{history.Serving, columns[x].Epoch}
 		}
 		return state{activity: columns[x].ZooKeeper}
 	}
@@ -43,7 +44,7 @@ func (d *drawing) drawZooKeeper() {
 		st := stateAt(s.from)
 		if st.epoch > 0 {
 			d.labelEpoch(rows, s)
-		} else if st.activity != data.Serving {
+		} else if st.activity != history.Serving {
 			lane.plot.labelSpan(s.indented(), d.lookOf(st.activity).labelRole, activityNames[st.activity]...)
 		}
 	}

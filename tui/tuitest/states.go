@@ -10,6 +10,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/listener"
 	"baton/repl/quorum"
 	"baton/tui/data"
@@ -370,10 +371,10 @@ func addHistory(s *data.Snapshot) {
 			sample.SendsMS = 1000
 		}
 		sample.Queues = nil
-		for _, q := range s.Queues[:min(len(s.Queues), data.HistoryQueues)] {
+		for _, q := range s.Queues[:min(len(s.Queues), history.QueuesMax)] {
 			if age < len(q.Trend) {
 				depth := uint64(q.Trend[len(q.Trend)-1-age])
-				sample.Queues = append(sample.Queues, data.QueueSample{Name: q.Name, Depth: depth, Low: depth})
+				sample.Queues = append(sample.Queues, history.QueueSample{Name: q.Name, Depth: depth, Low: depth})
 			}
 		}
 		s.History = s.History.Append(sample)
@@ -381,15 +382,15 @@ func addHistory(s *data.Snapshot) {
 }
 
 // makeHealthy makes n1 the leader of epoch 7 in a sample, and the other nodes its followers.
-func makeHealthy(sample *data.Sample) {
+func makeHealthy(sample *history.Sample) {
 	sample.Outage = false
 	sample.Epoch = 7
 	sample.Winner = "n1"
-	sample.ZooKeeper = data.Serving
+	sample.ZooKeeper = history.Serving
 	for i, n := range sample.Nodes {
-		sample.Nodes[i] = data.NodeSample{ID: n.ID, Activity: data.Following, Leader: "n1"}
+		sample.Nodes[i] = history.NodeSample{ID: n.ID, Activity: history.Following, Leader: "n1"}
 	}
-	sample.Nodes[0].Activity = data.Serving
+	sample.Nodes[0].Activity = history.Serving
 }
 
 // newFailover returns a failover from n1 to n2. The ago argument is the age of the fault, and each

@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -227,7 +228,7 @@ func (p *Page) KeyMap() keymap.Map {
 }
 
 // rewindTo shows the first snapshot of an ended problem that the history still has.
-func (p *Page) rewindTo(e *data.Episode) tea.Cmd {
+func (p *Page) rewindTo(e *history.Episode) tea.Cmd {
 	if p.ctx.Rewind(e.Listed, e.End.Add(-time.Nanosecond)) { // the snapshot at End no longer lists the problem
 		p.problems = problemList{ended: e}
 		return nil
@@ -270,7 +271,7 @@ func (p *Page) State() page.State {
 
 // selectedProblem returns the problem under the cursor of the open list, or else the worst one. There must be one.
 // Exactly one result is not nil.
-func (p *Page) selectedProblem() (*health.Problem, *data.Episode) {
+func (p *Page) selectedProblem() (*health.Problem, *history.Episode) {
 	if p.listOpen {
 		return p.problems.selection(p.ctx.Snap)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -14,8 +15,8 @@ import (
 // problemList is the state of the problem list, which has the current problems and then the ended ones. The cursor
 // stays on its problem when the list changes, also when that problem ends.
 type problemList struct {
-	selected health.Problem // applies if ended is nil
-	ended    *data.Episode  // the selected problem if it has ended
+	selected health.Problem   // applies if ended is nil
+	ended    *history.Episode // the selected problem if it has ended
 }
 
 // hasProblems reports whether the problem list has any row.
@@ -23,8 +24,8 @@ func hasProblems(s *data.Snapshot) bool { return len(s.Problems) > 0 || s.HasEnd
 
 // cursorIn returns the index of the selected problem, given the ended problems of s. It defaults to the most
 // important problem.
-func (l *problemList) cursorIn(s *data.Snapshot, ended []*data.Episode) int {
-	endedIndex := slices.IndexFunc(ended, func(e *data.Episode) bool { return l.ended != nil && e.Same(l.ended) })
+func (l *problemList) cursorIn(s *data.Snapshot, ended []*history.Episode) int {
+	endedIndex := slices.IndexFunc(ended, func(e *history.Episode) bool { return l.ended != nil && e.Same(l.ended) })
 	if endedIndex >= 0 {
 		return len(s.Problems) + endedIndex
 	}
@@ -35,14 +36,14 @@ func (l *problemList) cursorIn(s *data.Snapshot, ended []*data.Episode) int {
 	if i := slices.IndexFunc(s.Problems, isSelected); i >= 0 {
 		return i
 	}
-	if i := slices.IndexFunc(ended, func(e *data.Episode) bool { return e.IsOf(&l.selected) }); i >= 0 {
+	if i := slices.IndexFunc(ended, func(e *history.Episode) bool { return e.IsOf(&l.selected) }); i >= 0 {
 		return len(s.Problems) + i
 	}
 	return 0
 }
 
 // selection returns the problem under the cursor. Exactly one result is not nil. The list must not be empty.
-func (l *problemList) selection(s *data.Snapshot) (*health.Problem, *data.Episode) {
+func (l *problemList) selection(s *data.Snapshot) (*health.Problem, *history.Episode) {
 	ended := s.EndedProblems()
 	i := l.cursorIn(s, ended)
 	if i < len(s.Problems) {
@@ -110,7 +111,7 @@ func (l *problemList) summaryRows(f page.Frame, h int, selected bool) (rows []pr
 
 // listRows returns at most h rows of w cells, including the problem at the cursor. The causes of the current problems
 // are wrapped, so such a problem can take several rows.
-func listRows(f page.Frame, ended []*data.Episode, cursor, w, h int) []problemRow {
+func listRows(f page.Frame, ended []*history.Episode, cursor, w, h int) []problemRow {
 	list := f.Snap.Problems
 	labelWidth := 0
 	for i := range list {
@@ -140,18 +141,18 @@ func listRows(f page.Frame, ended []*data.Episode, cursor, w, h int) []problemRo
 }
 
 // endedText returns the row of an ended problem, with its start and its duration.
-func endedText(f page.Frame, e *data.Episode, label string) string {
+func endedText(f page.Frame, e *history.Episode, label string) string {
 	t := f.Theme
 	period := fmt.Sprintf("%s for %s:", component.FormatTime(f.Snap.At, e.Start), e.DurationText(f.Snap.At))
 	return t.Paint(style.Good, "past") + " " + label + " " + t.Paint(style.Dim, period) + " " + e.Cause
 }
 
 // endedDetails returns the text below the list for an ended problem.
-func endedDetails(f page.Frame, e *data.Episode) (head, text string) {
+func endedDetails(f page.Frame, e *history.Episode) (head, text string) {
 	head = "Ended " + component.FormatTime(f.Snap.At, e.End) + ": "
 	text = e.Severity.Label() + " " + e.Cause + "."
 	if e.EndUnknown {
-		text = e.Severity.Label() + " " + e.Cause + " (" + data.EndUnknownText + ")."
+		text = e.Severity.Label() + " " + e.Cause + " (" + history.EndUnknownText + ")."
 	}
 	if e.LastCause != "" {
 		text += " Last report: " + e.LastCause + "."

@@ -1,28 +1,27 @@
-package data_test
+package history_test
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
-	"baton/node/adminapi"
-	"baton/tui/data"
-	"baton/tui/tuitest"
+	"baton/node/adminapi/history"
 )
 
 // randomSample returns a sample of some of five nodes, of which at most one serves clients.
-func randomSample(rng *rand.Rand, ms int64) data.Sample {
-	s := data.Sample{From: ms, To: ms, Sends: rng.Uint64N(100), SendsMS: 250}
+func randomSample(rng *rand.Rand, ms int64) history.Sample {
+	s := history.Sample{From: ms, To: ms, Sends: rng.Uint64N(100), SendsMS: 250}
 	leader := rng.IntN(5)
 	for i := range 5 {
-		n := data.NodeSample{ID: fmt.Sprint("n", i), Activity: data.Activity(rng.IntN(int(data.Down) + 1)), Behind: rng.Uint64N(1 << 30)}
+		n := history.NodeSample{ID: fmt.Sprint("n", i), Activity: history.Activity(rng.IntN(int(history.Down) + 1)), Behind: rng.Uint64N(1 << 30)}
 		if i == leader {
-			n.Activity = data.Serving
-		} else if n.Activity == data.Serving {
+			n.Activity = history.Serving
+		} else if n.Activity == history.Serving {
 			continue
 		}
 		s.Nodes = append(s.Nodes, n)
@@ -34,13 +33,13 @@ func randomSample(rng *rand.Rand, ms int64) data.Sample {
 // Its last 100 seconds are the same as without merging.
 func TestHistoryOfRandomSamples(t *testing.T) {
 	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
-	start := tuitest.At().UnixMilli()
-	var h, unmerged data.History
+	start := time.Date(2026, 5, 14, 12, 0, 0, 0, time.UTC).UnixMilli()
+	var h, unmerged history.History
 	var sends uint64
 	now := start
 	for i := range 30_000 {
 		s := randomSample(rng, now)
-		s.Nodes = append(s.Nodes, data.NodeSample{ID: "always", Activity: data.Following, Behind: rng.Uint64N(1 << 30)})
+		s.Nodes = append(s.Nodes, history.NodeSample{ID: "always", Activity: history.Following, Behind: rng.Uint64N(1 << 30)})
 		h = h.Append(s)
 		unmerged = append(unmerged, s)
 		sends += s.Sends
@@ -61,7 +60,7 @@ func TestHistoryOfRandomSamples(t *testing.T) {
 			}
 		}
 		for _, c := range h.Columns(100, 1+rng.Int64N(1<<rng.IntN(30))) {
-			serving := slices.DeleteFunc(slices.Clone(c.Nodes), func(n data.NodeSample) bool { return n.Activity != data.Serving })
+			serving := slices.DeleteFunc(slices.Clone(c.Nodes), func(n history.NodeSample) bool { return n.Activity != history.Serving })
 			require.LessOrEqual(t, len(serving), 1)
 		}
 	}
@@ -73,10 +72,10 @@ func TestHistoryOfRandomSamples(t *testing.T) {
 }
 
 func TestColumnsLeaveUnobservedTimeBlank(t *testing.T) {
-	var h data.History
-	h = h.Append(data.Sample{From: 11_000, To: 11_000})
-	h = h.Append(data.Sample{From: 13_000, To: 13_000})
-	h = h.Append(data.Sample{From: 16_000, To: 16_000, AfterGap: true})
+	var h history.History
+	h = h.Append(history.Sample{From: 11_000, To: 11_000})
+	h = h.Append(history.Sample{From: 13_000, To: 13_000})
+	h = h.Append(history.Sample{From: 16_000, To: 16_000, AfterGap: true})
 	var observed []bool
 	for _, c := range h.Columns(7, 1000) {
 		observed = append(observed, c.Observed())
@@ -85,12 +84,12 @@ func TestColumnsLeaveUnobservedTimeBlank(t *testing.T) {
 }
 
 func TestHistoryRemainsAfterSmallStepsOfTheClock(t *testing.T) {
-	var h data.History
+	var h history.History
 	now := int64(60_000)
 	for range 20 {
 		for range 12 {
 			now += 250
-			h = h.Append(data.Sample{From: now, To: now})
+			h = h.Append(history.Sample{From: now, To: now})
 		}
 		require.Equal(t, now, h.End())
 		now -= 2000
@@ -99,20 +98,20 @@ func TestHistoryRemainsAfterSmallStepsOfTheClock(t *testing.T) {
 }
 
 func TestHistoryStartsAgainAfterTheClockIsSetBack(t *testing.T) {
-	h := data.History{{From: 60_000, To: 60_000}}
-	require.Equal(t, h, h.Append(data.Sample{From: 59_500, To: 59_500}))
-	require.Equal(t, data.History{{From: 5000, To: 5000}}, h.Append(data.Sample{From: 5000, To: 5000}))
+	h := history.History{{From: 60_000, To: 60_000}}
+	require.Equal(t, h, h.Append(history.Sample{From: 59_500, To: 59_500}))
+	require.Equal(t, history.History{{From: 5000, To: 5000}}, h.Append(history.Sample{From: 5000, To: 5000}))
 }
 
-func TestSampleHasTheBacklogsOfManyQueues(t *testing.T) {
-	s := tuitest.Healthy()
-	s.Queues = nil
-	for i := range 5000 {
-		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: fmt.Sprint(i), Consumers: 1, Paused: i < 100}})
+func TestHistoryCoversOnlyObservedTimes(t *testing.T) {
+	serving := []history.NodeSample{{Activity: history.Serving}}
+	h := history.History{
+		{From: 10, To: 10, Nodes: serving, AfterGap: true},
+		{From: 20, To: 20, Nodes: []history.NodeSample{{Activity: history.Silent}}},
+		{From: 30, To: 30, Nodes: serving},
+		{From: 40, To: 40, Nodes: serving, AfterGap: true},
 	}
-	s.Queues[4000].Depth = 40
-	s.Derive()
-	queues := data.NewSample(nil, s).Queues
-	require.Len(t, queues, data.HistoryQueues)
-	require.Equal(t, []data.QueueSample{{Name: "4000", Depth: 40, Low: 40}, {Name: "0"}}, queues[:2])
+	for ms, want := range map[int64]bool{5: false, 15: true, 25: false, 35: false, 45: true} {
+		require.Equal(t, want, h.Covers(time.UnixMilli(ms)), ms)
+	}
 }
