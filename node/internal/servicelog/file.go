@@ -1,17 +1,14 @@
 package servicelog
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/internal/gzipjson"
 	"baton/node/pkg/sleep"
 	"baton/store/vfs"
 )
@@ -31,13 +28,13 @@ const (
 // a period before it returns. It only logs I/O errors, and blocks for as long as the disk does.
 func (l *Log) Run(ctx context.Context) {
 	path := filepath.Join(l.cfg.Dir, fileName)
-	earlier, err := readFile(l.cfg.FS, path)
+	earlier, err := gzipjson.Read[[]adminapi.ServicePeriod](l.cfg.FS, path, fileBytesMax)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.cfg.Logger.Warn("cannot read the outage history", "file", path, "error", err)
 	}
 	l.addEarlier(earlier)
 
-	compressor := gzip.NewWriter(nil)
+	var encoder gzipjson.Encoder
 	var saved adminapi.ServicePeriod
 	failing := false
 	for running := true; running; {
@@ -48,7 +45,10 @@ func (l *Log) Run(ctx context.Context) {
 		if !changed && !isDue {
 			continue
 		}
-		err := writeFile(l.cfg.FS, path, compressor, l.Periods())
+		content, _, err := encoder.Encode(l.Periods())
+		if err == nil {
+			err = vfs.WriteFile(l.cfg.FS, path, content)
+		}
 		if err == nil {
 			saved = newest
 		} else if !failing {
@@ -70,37 +70,4 @@ func (l *Log) addEarlier(earlier []adminapi.ServicePeriod) {
 		earlier = appendPeriod(earlier, p)
 	}
 	l.periods = earlier
-}
-
-func readFile(fsys vfs.FS, path string) ([]adminapi.ServicePeriod, error) {
-	compressed, err := vfs.ReadFile(fsys, path, fileBytesMax)
-	if err != nil {
-		return nil, err
-	}
-	reader, err := gzip.NewReader(bytes.NewReader(compressed))
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(reader, fileBytesMax))
-	if err != nil {
-		return nil, err
-	}
-	var periods []adminapi.ServicePeriod
-	err = json.Unmarshal(text, &periods)
-	if err != nil {
-		return nil, err
-	}
-	return periods, nil
-}
-
-// writeFile replaces the file atomically. It reuses the compressor, whose buffers are large.
-func writeFile(fsys vfs.FS, path string, compressor *gzip.Writer, periods []adminapi.ServicePeriod) error {
-	var compressed bytes.Buffer
-	compressor.Reset(&compressed)
-	err := json.NewEncoder(compressor).Encode(periods)
-	err = errors.Join(err, compressor.Close())
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFile(fsys, path, compressed.Bytes())
 }

@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
+	"baton/node/internal/gzipjson"
 	"baton/store/vfs"
 )
 
@@ -102,7 +103,7 @@ func TestDamagedFileYieldsNoWrongPeriod(t *testing.T) {
 		l, stop := start(vfs.OS{}, dir)
 		l.StartServing(1)
 		stop()
-		want, err := readFile(vfs.OS{}, path)
+		want, err := gzipjson.Read[[]adminapi.ServicePeriod](vfs.OS{}, path, fileBytesMax)
 		require.NoError(t, err)
 		content, err := vfs.ReadFile(vfs.OS{}, path, fileBytesMax)
 		require.NoError(t, err)
@@ -111,7 +112,7 @@ func TestDamagedFileYieldsNoWrongPeriod(t *testing.T) {
 			content[i] ^= 1
 			require.NoError(t, vfs.WriteFile(vfs.OS{}, path, content))
 			content[i] ^= 1
-			got, _ := readFile(vfs.OS{}, path)
+			got, _ := gzipjson.Read[[]adminapi.ServicePeriod](vfs.OS{}, path, fileBytesMax)
 			if got != nil {
 				require.Equal(t, want, got, "byte %d", i)
 			}
