@@ -73,3 +73,8 @@ func (c *Client) ServicePeriods(ctx context.Context) ([]ServicePeriod, error) {
 	err := c.callJSON(ctx, http.MethodGet, "/v1/service-periods", nil, &list)
 	return list, err
 }
+
+// History decodes the node's record of the last day into record; see package history.
+func (c *Client) History(ctx context.Context, record any) error {
+	return c.callJSON(ctx, http.MethodGet, "/v1/history", nil, record)
+}

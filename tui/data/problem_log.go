@@ -29,14 +29,24 @@ func (s *Snapshot) HasEndedProblems() bool {
 // LogProblems sets s.ProblemLog to the log of the previous snapshot, extended by the problems that have begun or
 // ended since. The snapshot s must be derived, and not yet published. previous is nil for the first snapshot.
 func (s *Snapshot) LogProblems(previous *Snapshot) {
-	if previous == nil || previous.ProblemLog == nil {
-		previous = &Snapshot{At: s.At, ProblemLog: &history.ProblemLog{Since: s.At}}
+	var log *history.ProblemLog
+	if previous != nil {
+		log = previous.ProblemLog
+	}
+	s.ProblemLog = s.extendLog(log, previous)
+}
+
+// extendLog returns the console's own log for s, given that for the previous snapshot. The log is nil at first.
+func (s *Snapshot) extendLog(log *history.ProblemLog, previous *Snapshot) *history.ProblemLog {
+	if log == nil {
+		log = &history.ProblemLog{Since: s.At}
+		previous = &Snapshot{At: s.At}
 	}
 	before := history.Observation{At: previous.At, Problems: previous.Problems, Undetermined: previous.Health == HealthUndetermined}
-	s.ProblemLog = previous.ProblemLog.Next(&before, &history.Observation{
+	return log.Next(&before, &history.Observation{
 		At:          s.At,
 		Problems:    s.Problems,
-		Outages:     s.Outages,
+		Outages:     s.outageSpans(),
 		WouldReport: func(p *health.Problem) bool { return s.wouldReport(p, previous) },
 	})
 }

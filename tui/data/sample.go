@@ -1,48 +1,48 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/history"
 )
 
-// visibleLagAfter is the lag in seconds below which a follower that is in sync counts as not behind.
-const visibleLagAfter = 0.1
+// observedActivities holds the states that a node does not report itself.
+var observedActivities = map[State]history.Activity{
+	StateUnknown:       history.Silent,
+	StateRejected:      history.Silent,
+	StateDown:          history.Down,
+	StatePaused:        history.Paused,
+	StateStarting:      history.Starting,
+	StateElected:       history.Electing,
+	StateStaleLeader:   history.Replaced,
+	StateStaleFollower: history.Following,
+}
 
 // activityOf classifies the state of a node.
 func activityOf(n *Node) history.Activity {
-	if n.Fresh == Stale && n.State.Alive() {
+	observed, isObserved := observedActivities[n.State]
+	switch {
+	case n.Fresh == Stale && n.State.Alive():
 		return history.Silent
-	}
-	switch n.State {
-	case StateLeader:
-		return history.Serving
-	case StateInSync, StateStaleFollower:
-		return history.Following
-	case StateSealed, StateElecting, StateWaiting, StateElected, StatePromoting, StateProbing:
-		return history.Electing
-	case StateCatchingUp, StateLagging, StateLearner:
-		return history.CatchingUp
-	case StateStalled, StateHalted:
-		return history.Stalled
-	case StateNoQuorum:
-		return history.Inquorate
-	case StateStaleLeader:
-		return history.Replaced
-	case StateStarting:
-		return history.Starting
-	case StatePaused:
-		return history.Paused
-	case StateFailed, StateRefused:
-		return history.Excluded
-	case StateDown, StateStopping:
-		return history.Down
-	}
-	if n.awaitsFirstResponse() {
+	case observed == history.Silent && n.awaitsFirstResponse():
 		return history.Unobserved
+	case isObserved:
+		return observed
+	case n.State == StateLeader: // this state and the next can come from the reports of other nodes
+		return history.Serving
+	case n.State == StateInSync:
+		return history.Following
 	}
-	return history.Silent
+	role := n.Status.Role
+	if n.Fresh == Never || n.Fresh == Unknown { // only the leader reports on the node
+		role = adminapi.RoleFollower
+	}
+	if role == adminapi.RoleFollower && n.Follower != nil {
+		return history.ActivityOf(role, cmp.Or(n.Follower.State, n.Status.State))
+	}
+	return history.ActivityOf(role, n.Status.State)
 }
 
 // NewSample returns the sample of a derived snapshot. It counts the sends since the previous snapshot, which
@@ -124,10 +124,7 @@ func (s *Snapshot) sampleNode(n *Node) history.NodeSample {
 			sample.Leader = n.Status.Leader
 		}
 	}
-	keepsUp := n.State == StateInSync && n.LagSeconds < visibleLagAfter
-	if n.LagBytes > 0 && !keepsUp {
-		sample.Behind = uint64(n.LagBytes)
-	}
+	sample.SetLag(n.LagBytes, n.LagSeconds)
 	return sample
 }
 

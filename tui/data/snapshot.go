@@ -87,7 +87,10 @@ type Snapshot struct {
 	LeaderCommit uint64
 
 	History history.History // what the console has observed up to this snapshot
-	// ProblemLog holds the current and the ended problems. It is nil in a recording without that part.
+	// Past is what the nodes have recorded before the console's start. It is nil in a demo, and until a node has answered.
+	Past *history.Past
+	// ProblemLog holds the current and the ended problems, including those of Past.
+	// It is nil in a recording without that part.
 	ProblemLog *history.ProblemLog
 	// Actions holds the newest events for which [IsAction] is true, oldest first. Other events do not displace them.
 	Actions []adminapi.Event

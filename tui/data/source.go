@@ -14,6 +14,7 @@ import (
 	"baton/demo/load"
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/sleep"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
@@ -149,6 +150,8 @@ type Source struct {
 		sync.Mutex
 		previous *Snapshot // nil before the first snapshot
 		outages  outageList
+		problems *history.ProblemLog // what the console itself has listed
+		past     pastBuilder
 	}
 
 	mu struct {
@@ -165,6 +168,7 @@ type Source struct {
 		queues  queueLog
 		seq     uint64
 		writes  writeLog
+		records []*history.Record // one for each node that has answered, on the console's clock; a change makes a copy
 
 		sharedRuns []failover.Run // see shareRuns
 	}
@@ -273,6 +277,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	if attached {
 		s.running.Go(func() { p.runEvents(ctx) })
 		s.running.Go(func() { p.runLogs(ctx) })
+		s.running.Go(func() { p.runHistory(ctx) })
 	}
 }
 

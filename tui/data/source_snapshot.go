@@ -202,10 +202,10 @@ func (s *Snapshot) addUnseenNodes(members []string) {
 }
 
 // extendHistory gives a derived snapshot the history of the previous one, with a sample of its own, the problem
-// log and the outages. The caller must hold s.building.
+// log, the outages and the past. The caller must hold s.building.
 func (s *Source) extendHistory(snap *Snapshot) {
 	previous := s.building.previous
-	snap.LogProblems(previous)
+	s.building.problems = snap.extendLog(s.building.problems, previous)
 	if previous != nil {
 		snap.History = previous.History
 	}
@@ -216,6 +216,7 @@ func (s *Source) extendHistory(snap *Snapshot) {
 	snap.History = snap.History.Append(NewSample(previous, snap))
 	ended, next := s.outages.Outages()
 	snap.Outages = s.building.outages.update(snap, ended, next, previous == nil)
+	s.building.past.addTo(snap, s.building.problems, s.records(), s.outages.ClusterID())
 	s.building.previous = snap
 }
 

@@ -30,6 +30,9 @@ type fakeNode struct {
 	queues []adminapi.Queue
 	events []adminapi.Event
 	blocks []adminapi.Block
+	// record answers GET /v1/history, given the node's time. If it is nil, the node keeps no history.
+	record func(w http.ResponseWriter, now time.Time)
+	skew   time.Duration // time by which the node's clock is ahead
 	hang   bool
 	deny   bool // the node rejects status requests
 	// queuesGate, if not nil, delays each queue list until the channel is closed.
@@ -61,6 +64,7 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 		st := n.status
 		hang := n.hang
 		deny := n.deny
+		skew := n.skew
 		n.mu.Unlock()
 		if deny {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -73,8 +77,17 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 			}
 			return
 		}
-		st.Now = time.Now()
+		st.Now = time.Now().Add(skew)
 		_ = json.NewEncoder(w).Encode(st)
+	})
+	mux.HandleFunc("GET /v1/history", func(w http.ResponseWriter, r *http.Request) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if n.record == nil {
+			http.NotFound(w, r)
+			return
+		}
+		n.record(w, time.Now().Add(n.skew))
 	})
 	mux.HandleFunc("GET /v1/queues", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()

@@ -21,6 +21,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/tui/data"
 )
 
@@ -166,6 +167,21 @@ func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 	})
 }
 
+// sampledNameBytes returns the size of the queue names in a history. It is bounded, but rises and falls with each compaction.
+func sampledNameBytes(t *testing.T, h history.History) (size uint64) {
+	require.LessOrEqual(t, len(h), history.SamplesMax)
+	seen := map[string]bool{}
+	for _, sample := range h {
+		for _, q := range sample.Queues {
+			if !seen[q.Name] {
+				size += uint64(len(q.Name))
+			}
+			seen[q.Name] = true
+		}
+	}
+	return size
+}
+
 // TestChurnDoesNotGrowMemory replaces a node every 20 seconds, and all queues on every poll. Every
 // buffer is full after the first period, so four more periods must not add memory or goroutines.
 func TestChurnDoesNotGrowMemory(t *testing.T) {
@@ -186,7 +202,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 			var stats runtime.MemStats
 			runtime.GC()
 			runtime.ReadMemStats(&stats)
-			return stats.HeapAlloc, runtime.NumGoroutine()
+			return stats.HeapAlloc - sampledNameBytes(t, src.Snapshot().History), runtime.NumGoroutine()
 		}
 		const period = 100 * 20 * time.Second // the log buffer and the event buffer are trimmed twice per period
 		heap, goroutines := churn(period)

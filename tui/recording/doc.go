@@ -18,6 +18,7 @@
 //   - events, logs: the events and log lines that are new in this frame.
 //   - samples: the samples of [history.History] that are new in this frame. The first frame of a gzip member and a
 //     frame with switch have the whole history.
+//   - past: the [history.Past] of an attached console, if it has changed or the frame is the first of a gzip member.
 //
 // The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "outages", "servers",
 // "links", "faults", "writes", "lesson", "chains", "problems", "znodes" and "counts". A reader ignores unknown

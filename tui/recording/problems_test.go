@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi/history"
 	"baton/tui/data"
 	"baton/tui/recording"
 	"baton/tui/report"
@@ -59,4 +60,25 @@ func TestReportOfRecordingWithoutProblemLogListsProblems(t *testing.T) {
 	last, err := rec.Final()
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)problem +WARN n\d: down.*ended +n\d: `, report.New(last, rec.Events(), rec.Start()).Text())
+}
+
+func TestRecordingKeepsThePast(t *testing.T) {
+	snaps := sampleSnapshots(100)
+	pasts := []*history.Past{
+		nil,
+		{Samples: history.History{{From: 1000, To: 2000, Winner: "n1"}}, Answered: []string{"n2"}, Gaps: []history.Gap{{Leader: "n1"}}},
+		{Samples: history.History{{From: 1000, To: 2000, Winner: "n1"}}, Answered: []string{"n1", "n2"}},
+	}
+	for i, s := range snaps {
+		s.Past = pasts[i/34]
+	}
+	path := filepath.Join(t.TempDir(), "run.recording")
+	write(t, path, snaps)
+	rec, err := recording.Read(path)
+	require.NoError(t, err)
+	for _, i := range []int{99, 10, 55, 34, 68} {
+		got, err := rec.Snapshot(i)
+		require.NoError(t, err)
+		require.Equal(t, snaps[i].Past, got.Past)
+	}
 }

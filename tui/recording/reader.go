@@ -52,6 +52,7 @@ type frame struct {
 	// The first foreignEvents events and foreignLogs log lines belong to other clusters than this frame shows.
 	foreignEvents, foreignLogs int
 	history                    history.History
+	past                       *history.Past
 	switches                   int              // number of changes of the cluster up to this frame
 	actions                    []adminapi.Event // newest actions on this cluster; frames share the backing array
 }
@@ -185,6 +186,7 @@ func (l *loader) addFrame(line []byte) error {
 		Events  []adminapi.Event
 		Logs    []data.LogLine
 		Samples []history.Sample
+		Past    *history.Past
 	}
 	if err := json.Unmarshal(line, &f); err != nil {
 		return err
@@ -216,6 +218,8 @@ func (l *loader) addFrame(line []byte) error {
 		samples = samples.Append(sample)
 		cost += sampleCost(sample)
 	}
+	past, pastCost := validPast(f.Past)
+	cost += pastCost
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{
@@ -226,6 +230,7 @@ func (l *loader) addFrame(line []byte) error {
 		events:        l.skipped.events + len(l.events),
 		logs:          l.skipped.logs + len(l.logs),
 		history:       samples,
+		past:          cmp.Or(past, previous.past),
 		switches:      switches,
 		actions:       actions,
 		foreignEvents: foreignEvents,
@@ -233,6 +238,22 @@ func (l *loader) addFrame(line []byte) error {
 	})
 	l.appendToBlock(line)
 	return nil
+}
+
+// validPast returns a sanitized copy of a decoded past without its invalid samples, and its estimated memory use in
+// bytes. The past may be nil.
+func validPast(decoded *history.Past) (past *history.Past, cost int) {
+	if decoded == nil {
+		return nil, 0
+	}
+	past = data.Sanitized(decoded)
+	samples := past.Samples
+	past.Samples = nil
+	for _, sample := range samples {
+		past.Samples = past.Samples.Append(sample)
+		cost += sampleCost(sample)
+	}
+	return past, cost + itemCost*(len(past.Answered)+len(past.Recorded)+len(past.Gaps))
 }
 
 // appendToBlock adds a line to the incomplete block, and ends the block if it is full.
@@ -447,6 +468,7 @@ func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 	}
 	s.Queues = slices.Clone(r.queues)
 	s.History = f.history
+	s.Past = f.past
 	setTrends(s)
 	r.setEventsAndLogs(s, f)
 	s.Derive()

@@ -52,6 +52,7 @@ type Writer struct {
 	failovers   []failover.Run      // failovers that were last written
 	outages     []failover.Outage   // outages that were last written
 	problems    *history.ProblemLog // problem log that was last written
+	past        *history.Past       // past that was last written
 	znodes      *data.Znodes        // znodes that were last written
 
 	mu struct {
@@ -190,6 +191,7 @@ type frameLine struct {
 	Events  []adminapi.Event           `json:"events,omitempty"`
 	Logs    logLines                   `json:"logs,omitempty"`
 	Samples history.History            `json:"samples,omitempty"`
+	Past    *history.Past              `json:"past,omitempty"`
 }
 
 // logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
@@ -254,6 +256,10 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		Key:     w.frames%keyFrameInterval == 0,
 		Parts:   map[string]json.RawMessage{},
 	}
+	if w.frames == 0 || s.Past != w.past {
+		f.Past = s.Past
+	}
+	w.past = s.Past
 	w.frames++
 	w.historyEnd = s.History.End()
 
@@ -369,7 +375,7 @@ func countsOf(s *data.Snapshot) counts {
 }
 
 // writeFrameLine encodes and writes a frame. While the line exceeds the limits of the format, it drops
-// the older half of the frame's events, log lines and samples.
+// the older half of the frame's events, log lines and samples, and finally the past.
 func (w *Writer) writeFrameLine(f frameLine) error {
 	for {
 		line, err := json.Marshal(f)
@@ -381,7 +387,10 @@ func (w *Writer) writeFrameLine(f frameLine) error {
 			return w.file.writeLine(line)
 		}
 		if len(f.Events)+len(f.Logs)+len(f.Samples) == 0 {
-			return err
+			if f.Past == nil {
+				return err
+			}
+			f.Past = nil
 		}
 		// Round the dropped half up, so that a single item is also dropped.
 		f.Events = f.Events[(len(f.Events)+1)/2:]

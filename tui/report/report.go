@@ -22,6 +22,7 @@ import (
 )
 
 // New builds a report from the start time, the events and the last snapshot of a run. It omits false alarms.
+// If the snapshot has a past, the report begins with it.
 // While the load generator runs, a failover without a confirmed send after 10 seconds counts as a problem.
 func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Report {
 	r := runreport.Report{
@@ -36,6 +37,9 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		Outages:   runreport.NewOutages(s.Outages, s.At),
 		Actions:   actionsOf(s, events),
 		Nodes:     nodesOf(s),
+	}
+	if s.HasPast() {
+		r.From = s.PastStart()
 	}
 	r.OpenProblems = health.Total(s.Problems)
 	r.Timeline = timelineOf(&r, s)

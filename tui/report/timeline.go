@@ -6,15 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"baton/demo/runreport"
 	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
+	"baton/tui/component"
 	"baton/tui/data"
 )
-
-// outageLookback is the time before the console's start whose outages the timeline includes. An operator often
-// attaches after the failover that began an incident.
-const outageLookback = 24 * time.Hour
 
 // timelineOf returns the actions and the outages of r, and the problems of s, in order of time. The result is never nil.
 func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
@@ -22,7 +21,13 @@ func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
 	since := r.From
 	if log := s.ProblemLog; log != nil {
 		since = log.Since
-		entries = append(entries, observationNote(log))
+		entries = append(entries, observationNote(s))
+	}
+	if s.Past != nil {
+		for _, gap := range s.Past.Gaps {
+			at := time.UnixMilli(gap.From).In(s.At.Location())
+			entries = append(entries, runreport.Entry{At: at, Kind: runreport.EntryNote, Text: s.DescribeGap(gap)})
+		}
 	}
 	for _, a := range r.Actions {
 		entries = append(entries, runreport.Entry{At: a.At, Kind: runreport.EntryAction, Text: a.Text, Command: a.Command, Plan: a.Plan})
@@ -35,7 +40,7 @@ func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
 		case o.HasElection():
 			entry.Kind = runreport.EntryFailover
 		}
-		if o.Ongoing || since.Sub(o.End()) < outageLookback {
+		if o.Ongoing || since.Sub(o.End()) < history.Retention {
 			entries = append(entries, entry)
 		}
 	}
@@ -50,11 +55,18 @@ func timelineOf(r *runreport.Report, s *data.Snapshot) []runreport.Entry {
 }
 
 // observationNote returns the entry that states what the timeline lacks.
-func observationNote(log *history.ProblemLog) runreport.Entry {
-	text := "The console began to observe the cluster. Problems that ended earlier are not listed. " +
-		"The audit log has the actions of other consoles and commands."
+func observationNote(s *data.Snapshot) runreport.Entry {
+	log := s.ProblemLog
+	earlier := "Problems that ended earlier are not listed."
+	if s.HasPast() {
+		earlier = "The earlier entries come from the nodes' records, which begin at " + component.FormatFullTime(s.At, s.PastStart()) + "."
+		if missing := s.NodesWithoutRecord(); len(missing) > 0 {
+			earlier += " There is no record from " + english.WordSeries(missing, "or") + "."
+		}
+	}
+	text := "The console began to observe the cluster. " + earlier + " The audit log has the actions of other consoles and commands."
 	if log.Dropped > 0 {
-		text += " The list omits " + textfmt.Count(log.Dropped, "older problem") + " of this session."
+		text += " The list omits " + textfmt.Count(log.Dropped, "older problem") + "."
 	}
 	return runreport.Entry{At: log.Since, Kind: runreport.EntryNote, Text: text}
 }

@@ -65,3 +65,18 @@ func TestReportNamesAForcedRecovery(t *testing.T) {
 	require.Regexp(t, `\| recovery \| .*, ended by a forced recovery: 2 minutes may be lost \|`, text)
 	require.Regexp(t, `\| sealed \| .* \| This phase waited for a forced recovery`, text)
 }
+
+func TestReportSaysWhoseRecordIsMissing(t *testing.T) {
+	s := tuitest.MustState("attached")
+	s.LogProblems(nil)
+	night := history.Span{From: s.At.Add(-2 * time.Hour).UnixMilli(), To: s.At.Add(-time.Hour).UnixMilli()}
+	s.Past = &history.Past{
+		Samples:  history.History{{From: night.From, To: night.To}},
+		Answered: []string{"n2", "n3"},
+		Recorded: []string{"n2", "n3"},
+		Gaps:     []history.Gap{{Span: night, Leader: "n1"}},
+	}
+	r := report.New(s, nil, s.At)
+	require.Equal(t, night.From, r.From.UnixMilli())
+	require.Regexp(t, `(?s)No record of problems from .*: n1 led, and has not answered.*There is no record from n1`, r.Markdown())
+}

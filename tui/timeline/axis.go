@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"strings"
 	"time"
 
 	"baton/node/adminapi/history"
@@ -24,8 +25,9 @@ const (
 )
 
 // newAxis returns an axis of w columns that ends with the history. It has the finest step with which it covers the
-// time from since on. If since is zero, it covers the history, but not much more than minWindow.
-func newAxis(h history.History, w int, since time.Time) axis {
+// time that the options select.
+func newAxis(h history.History, w int, opts Options) axis {
+	since := opts.Since
 	if len(h) == 0 {
 		return axis{columns: make([]history.Sample, w), step: finestStep}
 	}
@@ -35,7 +37,7 @@ func newAxis(h history.History, w int, since time.Time) axis {
 	}
 	for {
 		a.start = (h.End()/a.step - int64(w) + 1) * a.step
-		coversWindow := since.IsZero() && a.step*int64(w) >= minWindow
+		coversWindow := since.IsZero() && a.step*int64(w) >= max(minWindow, opts.Window.Milliseconds())
 		if a.start <= a.begin || coversWindow {
 			break
 		}
@@ -73,13 +75,14 @@ var tickIntervals = []time.Duration{
 	time.Hour, 2 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour,
 }
 
-// tickInterval returns the shortest round time that leaves room for the label of a tick, in milliseconds.
-func (a *axis) tickInterval() int64 {
-	const minColumns = 14
+// tickInterval returns the shortest round time that leaves room for the label of a tick, in milliseconds. The label of
+// a whole minute is shorter, unless the axis needs dates.
+func (a *axis) tickInterval(needsDates bool) int64 {
+	const minColumns, minMinuteColumns = 14, 9
 	var ms int64
 	for _, interval := range tickIntervals {
 		ms = interval.Milliseconds()
-		if ms >= minColumns*a.step {
+		if ms >= minColumns*a.step || interval >= time.Minute && !needsDates && ms >= minMinuteColumns*a.step {
 			return ms
 		}
 	}
@@ -101,11 +104,15 @@ func (d *drawing) drawAxis() {
 	length := textfmt.CoarseDuration(time.Duration(a.step*int64(len(a.columns))) * time.Millisecond)
 	r.label = d.Theme.Paint(style.Dim, component.Fit(d.labelWidth, " last "+length+" ", " last "+length, " "+length+" "))
 
-	interval := a.tickInterval()
+	now := d.Snap.At
+	interval := a.tickInterval(time.UnixMilli(a.start).In(now.Location()).YearDay() != now.YearDay())
 	for at := (a.start/interval + 1) * interval; at <= d.Snap.History.End(); at += interval {
 		x := int((at - a.start) / a.step)
 		r.plot.write(x, d.glyphs.bottom, style.Dim)
-		clock := time.UnixMilli(at).In(d.Snap.At.Location())
-		r.plot.writeAt(x+1, style.Dim, component.FormatTime(d.Snap.At, clock))
+		label := component.FormatTime(now, time.UnixMilli(at))
+		if interval >= time.Minute.Milliseconds() && len(label) == len(time.TimeOnly) {
+			label = strings.TrimSuffix(label, ":00")
+		}
+		r.plot.writeAt(x+1, style.Dim, label)
 	}
 }

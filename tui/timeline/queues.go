@@ -3,8 +3,10 @@ package timeline
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
+	"baton/node/adminapi"
 	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/component"
@@ -30,11 +32,30 @@ func (d *drawing) visibleDepths() map[string]history.QueueSample {
 // selectQueues returns the queues that get a lane. It sorts them by name, so that the lanes do not swap their places.
 func (d *drawing) selectQueues(depths map[string]history.QueueSample) []*data.QueueRow {
 	limit := min(d.heights.queues, history.QueuesMax)
-	queues := data.RankQueues(d.Queues, limit, func(q *data.QueueRow) (low, high uint64) {
+	queues := data.RankQueues(d.withRecordedQueues(depths), limit, func(q *data.QueueRow) (low, high uint64) {
 		return depths[q.Name].Low, depths[q.Name].Depth
 	})
 	slices.SortFunc(queues, func(a, b *data.QueueRow) int { return cmp.Compare(a.Name, b.Name) })
 	return queues
+}
+
+// withRecordedQueues returns d.Queues, and a row for each queue that only the history has. That is every queue if no
+// leader has answered yet, and otherwise a deleted queue that had a backlog.
+func (d *drawing) withRecordedQueues(depths map[string]history.QueueSample) []data.QueueRow {
+	if !d.Snap.HasPast() {
+		return d.Queues
+	}
+	unlisted := maps.Clone(depths)
+	for i := range d.Queues {
+		delete(unlisted, d.Queues[i].Name)
+	}
+	rows := slices.Clip(d.Queues)
+	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
+		if d.Snap.QueuesAt.IsZero() || depths[name].Depth >= minDepthScale {
+			rows = append(rows, data.QueueRow{Queue: adminapi.Queue{Name: name}})
+		}
+	}
+	return rows
 }
 
 // queueNotes returns the text for the title row of the section, longest form first. It names the consumer that the
@@ -85,6 +106,12 @@ func (d *drawing) drawQueues() {
 		lane := rows[pitch-1]
 		lane.label = d.cursor(lane.lane) + d.ShortName(q.Label(), labels, d.labelWidth-2)
 		lane.figure = d.describeQueue(q)
+		if s.HasPast() && s.QueueByName(q.Name) == nil { // the queue cannot be opened, and has no present figures
+			lane.figure = ""
+			for _, r := range rows {
+				r.lane = Lane{}
+			}
+		}
 		d.drawDepth(rows, q, max(minDepthScale, depths[q.Name].Depth))
 	}
 }

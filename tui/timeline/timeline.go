@@ -3,7 +3,7 @@
 // the right. The overview and the lessons use it.
 //
 // The picture is a pure function of a snapshot, a size and the [Options]. A column shows the worst state and the
-// largest lag and depth of its interval, and is blank if the console did not observe that interval. An outage is a
+// largest lag and depth of its interval, and is blank if that interval was not observed. An outage is a
 // vertical line at its start, because most outages are shorter than a column.
 package timeline
 
@@ -19,9 +19,10 @@ import (
 
 // Options selects what a timeline shows.
 type Options struct {
-	// Since, if not zero, makes the axis cover the time from Since to the present. Otherwise the axis covers at most
-	// the last 40 to 80 seconds, depending on the width.
-	Since time.Time
+	// Since, if not zero, makes the axis cover the time from Since to the present. Otherwise the axis covers Window
+	// and less than twice as much, unless the history is shorter.
+	Since  time.Time
+	Window time.Duration // 0 means 40 seconds
 	// Queues lists the queues that may get a lane. Those that changed the most within the axis are preferred.
 	// If it is nil, the section is omitted.
 	Queues []data.QueueRow
@@ -61,7 +62,7 @@ func Render(f page.Frame, h int, opts Options) Picture {
 	}
 	d := &drawing{Frame: f, Options: opts, glyphs: glyphsOf(f.Theme), heights: divideHeight(h, f.Snap, opts.Queues)}
 	d.divideWidth()
-	d.axis = newAxis(f.Snap.History, d.plotWidth, opts.Since)
+	d.axis = newAxis(f.Snap.WholeHistory(), d.plotWidth, opts)
 	d.marks = d.outageMarks()
 
 	d.drawSends()
@@ -159,6 +160,13 @@ func (d *drawing) divideWidth() {
 	}
 	for i := range d.Queues { // also those without a lane, because their selection depends on the axis
 		longest = max(longest, 1+component.Width(d.Queues[i].Label()))
+	}
+	if len(d.Snap.Queues) == 0 && d.Snap.HasPast() { // only recorded queues can have a lane
+		for _, sample := range d.Snap.Past.Samples {
+			for _, q := range sample.Queues {
+				longest = max(longest, 1+len(q.Name))
+			}
+		}
 	}
 	d.labelWidth = max(minLabelWidth, min(longest+1, d.W/4))
 	switch {

@@ -115,6 +115,13 @@ func (n *nodeRecords) add(p adminapi.ServicePeriod) {
 	}
 }
 
+// ClusterID returns the ID of the observed cluster, or "" before the first status.
+func (h *OutageHistory) ClusterID() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.clusterID
+}
+
 // ClockOffset returns the time by which a node's clock is ahead of the observer's. It returns 0 for an unknown
 // node and for a small offset.
 func (h *OutageHistory) ClockOffset(node string) time.Duration {

@@ -18,7 +18,8 @@ func randomSample(rng *rand.Rand, ms int64) history.Sample {
 	s := history.Sample{From: ms, To: ms, Sends: rng.Uint64N(100), SendsMS: 250}
 	leader := rng.IntN(5)
 	for i := range 5 {
-		n := history.NodeSample{ID: fmt.Sprint("n", i), Activity: history.Activity(rng.IntN(int(history.Down) + 1)), Behind: rng.Uint64N(1 << 30)}
+		activity := history.Activity(rng.IntN(int(history.Down) + 1))
+		n := history.NodeSample{ID: fmt.Sprint("n", i), Activity: activity, Behind: rng.Uint64N(1 << 30)}
 		if i == leader {
 			n.Activity = history.Serving
 		} else if n.Activity == history.Serving {
@@ -27,6 +28,10 @@ func randomSample(rng *rand.Rand, ms int64) history.Sample {
 		s.Nodes = append(s.Nodes, n)
 	}
 	return s
+}
+
+func countServing(s history.Sample) int {
+	return len(slices.DeleteFunc(slices.Clone(s.Nodes), func(n history.NodeSample) bool { return n.Activity != history.Serving }))
 }
 
 // A history of any age is bounded, keeps its start and its totals, and has at most one serving leader in any column.
@@ -60,8 +65,7 @@ func TestHistoryOfRandomSamples(t *testing.T) {
 			}
 		}
 		for _, c := range h.Columns(100, 1+rng.Int64N(1<<rng.IntN(30))) {
-			serving := slices.DeleteFunc(slices.Clone(c.Nodes), func(n history.NodeSample) bool { return n.Activity != history.Serving })
-			require.LessOrEqual(t, len(serving), 1)
+			require.LessOrEqual(t, countServing(c), 1)
 		}
 	}
 	require.Equal(t, start, h[0].From)
@@ -113,5 +117,24 @@ func TestHistoryCoversOnlyObservedTimes(t *testing.T) {
 	}
 	for ms, want := range map[int64]bool{5: false, 15: true, 25: false, 35: false, 45: true} {
 		require.Equal(t, want, h.Covers(time.UnixMilli(ms)), ms)
+	}
+}
+
+func TestStepBackKeepsTheEarlierSamples(t *testing.T) {
+	h := history.History{{From: 1000, To: 1000}, {From: 60_000, To: 60_000}}
+	require.Equal(t, history.History{h[0], {From: 5000, To: 5000, AfterGap: true}}, h.Append(history.Sample{From: 5000, To: 5000}))
+	require.EqualValues(t, 60_000, h.End(), "snapshots share the samples")
+}
+
+func TestMergedSampleKeepsALargeConstantBacklog(t *testing.T) {
+	h := history.History{{From: 1, To: 1, Queues: []history.QueueSample{{Name: "backlog", Depth: 9000, Low: 9000}}}, {From: 2, To: 2}}
+	for i := range uint64(history.QueuesMax) {
+		h[1].Queues = append(h[1].Queues, history.QueueSample{Name: fmt.Sprint(i), Depth: 100 + i, Low: 5 * i})
+	}
+	merged := h.Columns(1, 1000)[0]
+	require.Len(t, merged.Queues, history.QueuesMax)
+	for name, want := range map[string]bool{"backlog": true, "0": true, "19": true, "10": false} {
+		_, has := merged.Queue(name)
+		require.Equal(t, want, has, name)
 	}
 }

@@ -6,14 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi/failover"
 	"baton/node/health"
 	"baton/node/pkg/textfmt"
 )
 
-// Episode is one occurrence of a problem. Its times are on the console's clock.
+// Episode is one occurrence of a problem. Its times are on the observer's clock.
 //
-// Recordings store the field names as JSON keys.
+// Recordings and records store the field names as JSON keys.
 type Episode struct {
 	Kind     health.Kind
 	Severity health.Severity // worst severity
@@ -65,7 +64,7 @@ func (e *Episode) DurationText(now time.Time) string {
 	return textfmt.CoarseDuration(duration)
 }
 
-// ProblemLog holds the problems that a console has listed. It is immutable, and snapshots share a log that has
+// ProblemLog holds the problems that a console or a node has listed. It is immutable, and snapshots share a log that has
 // not changed.
 type ProblemLog struct {
 	Since    time.Time // time of the console's first snapshot
@@ -86,7 +85,7 @@ const (
 type Observation struct {
 	At       time.Time
 	Problems []health.Problem
-	Outages  []failover.Outage // may be nil
+	Outages  []Span // oldest first; may be nil
 	// Undetermined means that the observer knows too little to list the problems.
 	Undetermined bool
 	// WouldReport reports whether Problems would have a problem of the previous observation if it still existed.
@@ -113,7 +112,7 @@ func (l *ProblemLog) Next(previous, s *Observation) *ProblemLog {
 	for i := range s.Problems {
 		log.beginEpisode(&s.Problems[i], previous, s)
 	}
-	log.dropOldest()
+	log.dropOldest(episodesMax)
 	return &log
 }
 
@@ -162,7 +161,7 @@ func (l *ProblemLog) beginEpisode(p *health.Problem, previous, s *Observation) {
 		next.StartUnknown = s.At.Sub(l.Since) < firstPollTime || s.followsGap(previous) || previous.Undetermined
 	}
 	e := l.lastEpisode(p)
-	if e == nil || e.Ended() && !s.continues(e, next.Start) {
+	if e == nil || e.Ended() && !e.continuedBy(next.Start, s.Outages, 0) {
 		l.Episodes = append(l.Episodes, next)
 		return
 	}
@@ -170,30 +169,37 @@ func (l *ProblemLog) beginEpisode(p *health.Problem, previous, s *Observation) {
 	e.End = time.Time{}
 	e.EndUnknown = false
 	e.LastCause = ""
-	if p.Severity == health.Critical && e.Severity != health.Critical {
-		e.Severity = next.Severity
-		e.Cause = next.Cause
+	e.escalate(&next)
+}
+
+// escalate takes the severity and the cause of a later episode of the same problem if that is more severe.
+func (e *Episode) escalate(later *Episode) {
+	if later.Severity == health.Critical && e.Severity != health.Critical {
+		e.Severity = later.Severity
+		e.Cause = later.Cause
 	}
 }
 
-// continues reports whether a problem with the given start continues an ended episode. Another problem can hide
-// a problem for a time. A new leader dates each problem from its own promotion.
-func (s *Observation) continues(e *Episode, start time.Time) bool {
+// continuedBy reports whether a problem with the given start continues an ended episode. Another problem can hide
+// a problem for a time. A new leader dates each problem from its own promotion. The observer may have lost its
+// record of the time unsaved before an outage.
+func (e *Episode) continuedBy(start time.Time, outages []Span, unsaved time.Duration) bool {
 	if !e.EndUnknown {
 		return start.Before(e.End)
 	}
 	observable := e.End // time from which a node could report the problem again
-	for _, o := range s.Outages {
-		if o.Start.Sub(e.End) < observationGap && o.End().After(observable) {
-			observable = o.End()
+	for _, o := range outages {
+		end := time.UnixMilli(o.To)
+		if time.UnixMilli(o.From).Sub(e.End) < observationGap+unsaved && end.After(observable) {
+			observable = end
 		}
 	}
 	return start.Sub(observable) < observationGap
 }
 
-// dropOldest removes the oldest ended episodes until at most episodesMax remain.
-func (l *ProblemLog) dropOldest() {
-	excess := len(l.Episodes) - episodesMax
+// dropOldest removes the oldest ended episodes until at most limit remain.
+func (l *ProblemLog) dropOldest(limit int) {
+	excess := len(l.Episodes) - limit
 	l.Episodes = slices.DeleteFunc(l.Episodes, func(e Episode) bool {
 		drop := excess > 0 && e.Ended()
 		if drop {
@@ -204,7 +210,7 @@ func (l *ProblemLog) dropOldest() {
 	})
 }
 
-// followsGap reports whether the console did not run between two snapshots. It uses the wall clock, which also advances
+// followsGap reports whether the observer did not run between two observations. It uses the wall clock, which also advances
 // while the machine is suspended.
 func (s *Observation) followsGap(previous *Observation) bool {
 	return s.At.Round(0).Sub(previous.At) > observationGap

@@ -50,7 +50,7 @@ var explanations = [paneCount]dialog.Explanation{
 			"A green bar is a leader that serves clients. A yellow bar is a leader that confirms nothing, " +
 			"and a red bar is a stale leader. The area above a lane shows how many bytes the node is behind the leader. " +
 			"A vertical line marks the start of an outage, and its label gives the cause and the duration. " +
-			"A column shows the worst state of its interval. " +
+			"A column shows the worst state of its interval, and is blank if there is no record of that time. " +
 			"In a demo, LOST counts the confirmed messages that left the queues without reaching the demo's consumers. " +
 			"The console cannot distinguish such a loss from a delivery to another client. " +
 			"Purged and moved messages count as removed. The loss is unknown if such an operation was interrupted, " +
@@ -77,7 +77,7 @@ var explanations = [paneCount]dialog.Explanation{
 			"It needs no configuration, and baton status shows the same list. " +
 			"Press enter to open the cause of a problem and to see the remedy. " +
 			"Press y to copy the command for that action. " +
-			"The ended problems follow, newest first, with their start and duration. On such a problem, enter rewinds the console.",
+			"The ended problems follow, newest first, with their start and duration. On such a problem, enter shows that time.",
 		Terms: []string{"quorum", "in sync", "unacked", "dead letter"},
 	},
 }
@@ -92,7 +92,7 @@ type Page struct {
 	listOpen bool // the user has opened the problem list
 	// userFocused is true after the user has moved the focus. Until then, an attached console selects the worst problem.
 	userFocused bool
-	zoomedOut   bool // the timeline covers the whole history
+	zoom        zoom
 	replayed    bool // the user has watched a replay
 }
 
@@ -175,7 +175,7 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	switch l.View {
 	case problemsView, "alert", "alarm", "warning", "health", "status":
 		if !hasProblems(p.ctx.Snap) {
-			return p.ctx.Status.Info("the cluster has no problems")
+			return p.ctx.Status.Info(cmp.Or(p.ctx.Snap.DescribeLongestGap(), "the cluster has no problems"))
 		}
 		p.listOpen = true
 		p.problems.selectIndex(p.ctx.Snap, 0)
@@ -200,31 +200,47 @@ func (p *Page) KeyMap() keymap.Map {
 	if showsDiagram(p.ctx.Frame) {
 		return nil
 	}
+	next := p.zoom.next(p.ctx.Snap)
 	label := "zoom out"
-	if p.zoomedOut {
+	if next == zoomMinute {
 		label = "zoom in"
 	}
 	keys := keymap.Map{{
 		Keys:        []string{"z"},
 		Label:       "zoom",
 		FooterLabel: label,
-		Help:        "show the last minute, or all that this console saw",
+		Help:        "show the last minute, the last hour, or the whole history",
 		InFooter:    true,
-		Run:         keymap.Toggle(&p.zoomedOut),
+		Run:         func() tea.Cmd { return p.setZoom(next) },
 	}}
 	if !p.showsProblemList() {
 		return keys
 	}
-	if _, ended := p.selectedProblem(); ended != nil {
-		keys = append(keys, keymap.Binding{
-			Keys:     []string{"enter"},
-			Label:    "rewind",
-			Help:     "show the cluster during the ended problem",
-			InFooter: true,
-			Run:      func() tea.Cmd { return p.rewindTo(ended) },
-		})
+	_, ended := p.selectedProblem()
+	if ended == nil {
+		return keys
 	}
-	return keys
+	enter := keymap.Binding{
+		Keys:     []string{"enter"},
+		Label:    "rewind",
+		Help:     "show the cluster during the ended problem",
+		InFooter: true,
+		Run:      func() tea.Cmd { return p.rewindTo(ended) },
+	}
+	if p.ctx.Snap.EndedBeforeConsole(ended) {
+		enter.Label = "timeline"
+		enter.Help = "show the time of the ended problem in the timeline"
+		enter.Run = func() tea.Cmd {
+			p.listOpen = false
+			return p.setZoom(zoomFor(p.ctx.Snap, ended.Start))
+		}
+	}
+	return append(keys, enter)
+}
+
+func (p *Page) setZoom(z zoom) tea.Cmd {
+	p.zoom = z
+	return nil
 }
 
 // rewindTo shows the first snapshot of an ended problem that the history still has.

@@ -223,7 +223,11 @@ func (l *problemList) renderList(f page.Frame, minHeight int) (lines []string, i
 		box.Footer = t.Paint(style.Dim, "enter open the cause  esc close")
 	} else {
 		head, details = endedDetails(f, ended[cursor-len(list)])
-		box.Footer = t.Paint(style.Dim, "enter rewind  E report  esc close")
+		enter := "rewind"
+		if f.Snap.EndedBeforeConsole(ended[cursor-len(list)]) {
+			enter = "timeline"
+		}
+		box.Footer = t.Paint(style.Dim, "enter "+enter+"  E report  esc close")
 	}
 	detailRows := wrapCause(t, "  "+t.Paint(style.Accent, head), details, f.W-2*borders, maxCauseRows)
 	rows := listRows(f, ended, cursor, f.W-borders, max(1, min(maxProblemRows, f.H*3/5-borders-maxCauseRows)))
@@ -236,7 +240,11 @@ func (l *problemList) renderList(f page.Frame, minHeight int) (lines []string, i
 		lines = append(lines, r.text)
 		indexes[1+i] = r.index // the list starts below the border
 	}
-	lines = append(lines, detailRows...)
-	h := min(f.H+f.DialogRows, max(minHeight, len(rows)+maxCauseRows+borders))
+	var gapRows []string
+	if gap := f.Snap.DescribeLongestGap(); gap != "" {
+		gapRows = wrapCause(t, "  ", gap, f.W-2*borders, 2)
+	}
+	lines = slices.Concat(lines, detailRows, gapRows)
+	h := min(f.H+f.DialogRows, max(minHeight, len(rows)+maxCauseRows+len(gapRows)+borders))
 	return box.Render(t, lines, f.W, h), indexes
 }

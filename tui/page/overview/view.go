@@ -57,7 +57,10 @@ func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
 	if options.Queues == nil { // the section keeps its rows until the first queue exists
 		options.Queues = []data.QueueRow{}
 	}
-	if p.zoomedOut {
+	switch p.zoom {
+	case zoomHour:
+		options.Window = time.Hour
+	case zoomAll:
 		options.Since = time.UnixMilli(0)
 	}
 	fullHeight := f.H + f.DialogRows
@@ -76,22 +79,19 @@ func textHeight(h int) int {
 // renderText draws at least h rows below the timeline, and returns the index of the problem in each row that has one.
 // Only the open problem list takes more rows.
 //
-// The rows go first to the worst problem, the hint, the start of the caption and the injected faults. Then follow the
-// rest of the caption and the other problems.
+// The rows go first to the worst problem, the line about the past, the hint, the start of the caption and the injected
+// faults. Then follow the rest of the caption and the other problems.
 func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int]int) {
 	if p.showsProblemList() && h > 1 {
 		return p.problems.renderList(f, h)
 	}
 	free := h - min(1, len(f.Snap.Problems))
-	var last []string // the faults and the hint
-	hint := p.hint(f)
-	if hint != "" && free > 0 {
-		last = []string{hint}
-	}
+	last := slices.DeleteFunc([]string{p.pastLine(f), p.hint(f)}, func(line string) bool { return line == "" })
+	last = last[:min(len(last), max(0, free))]
 	faults := faultRows(f, free-len(last)-1)
-	shareRow := len(last) == 1 && len(faults) == 1 && component.Width(hint+faults[0]) < f.W-1
+	shareRow := len(last) == 1 && len(faults) == 1 && component.Width(last[0]+faults[0]) < f.W-1
 	if shareRow {
-		last = []string{component.Spread(hint, faults[0], f.W-1)}
+		last = []string{component.Spread(last[0], faults[0], f.W-1)}
 	} else {
 		last = append(faults, last...)
 	}
