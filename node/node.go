@@ -24,6 +24,7 @@ import (
 	"baton/node/internal/faultlog"
 	"baton/node/internal/fdlimit"
 	"baton/node/internal/halt"
+	"baton/node/internal/historylog"
 	"baton/node/internal/host"
 	"baton/node/internal/hostnames"
 	"baton/node/internal/inspection"
@@ -76,6 +77,7 @@ type Node struct {
 	logs      *inspection.Inspector
 	faults    *faultlog.Log
 	service   *servicelog.Log
+	history   *historylog.Log
 
 	initialSize      int           // cluster size as far as it is known before Open
 	rebuildPercent   atomic.Int32  // progress of the index rebuild in Open, or noRebuild
@@ -247,6 +249,7 @@ func (n *Node) progressFile() progressrecord.File {
 // caller must call close.
 func (n *Node) createComponents() (err error) {
 	n.service = n.newServiceLog(n.fileSystem())
+	n.history = n.newHistoryLog(n.fileSystem())
 	n.createMonitors()
 	n.server, err = n.newReplServer(n.replListener)
 	if err != nil {
@@ -360,8 +363,8 @@ func (n *Node) Run(ctx context.Context) error {
 	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	stopServiceLog := n.startServiceLog()
-	defer stopServiceLog()
+	stopFiles := n.startDiagnosticFiles()
+	defer stopFiles()
 	loops := n.startLoops(ctx)
 
 	var err error
@@ -425,6 +428,7 @@ func (n *Node) startLoops(ctx context.Context) *sync.WaitGroup {
 	loops.Go(func() { n.ports.Run(ctx) })
 	loops.Go(func() { n.zkServers.Run(ctx) })
 	loops.Go(func() { n.status.Run(ctx) })
+	loops.Go(func() { n.history.RunSamples(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.Run(ctx) })
 	loops.Go(func() { hostnames.Run(ctx, n.hostNamesConfig()) })

@@ -3,16 +3,19 @@ package node
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/internal/historylog"
 	"baton/node/internal/servicelog"
 	"baton/repl"
 	"baton/repl/stall"
+	"baton/store/index"
 	"baton/store/vfs"
 )
 
-// serviceLogStopTimeout limits the wait for the last save of the service log.
+// serviceLogStopTimeout limits the wait for the last save of the service log and the history.
 const serviceLogStopTimeout = 2 * time.Second
 
 // newServiceLog returns the log of service periods. fsys is not the watched disk, so a slow save starts no election.
@@ -29,13 +32,28 @@ func (n *Node) newServiceLog(fsys vfs.FS) *servicelog.Log {
 	})
 }
 
-// startServiceLog loads and saves the service log in the background until stop is called.
-func (n *Node) startServiceLog() (stop func()) {
+// newHistoryLog returns the record of the last day. Like the service log, it does not use the watched disk.
+func (n *Node) newHistoryLog(fsys vfs.FS) *historylog.Log {
+	return historylog.New(historylog.Config{
+		Status: n.Status,
+		Queues: func() []index.QueueInfo { return n.store.Index().UnsortedQueues() },
+		Space:  n.store.MeasuredSpace,
+		FS:     fsys,
+		Dir:    n.cfg.DataDir,
+		Logger: n.cfg.Logger,
+	})
+}
+
+// startDiagnosticFiles loads and saves the service log and the history in the background until stop is called.
+func (n *Node) startDiagnosticFiles() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.service.Run(ctx)
+		var files sync.WaitGroup
+		files.Go(func() { n.service.Run(ctx) })
+		files.Go(func() { n.history.RunFile(ctx) })
+		files.Wait()
 	}()
 	return func() {
 		cancel()

@@ -20,6 +20,7 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/auth"
 	"baton/node/broker/route"
 	"baton/store/record"
@@ -51,6 +52,7 @@ var needs = map[string]auth.Role{
 	"POST /v1/transactions/{id}/commit":        auth.Operate,
 	"POST /v1/transactions/{id}/rollback":      auth.Operate,
 	"GET /v1/config":                           auth.Operate,
+	"GET /v1/history":                          auth.View,
 	"GET /v1/service-periods":                  auth.View,
 	"GET /v1/audit":                            auth.Operate,
 	"GET /v1/log":                              auth.Operate,
@@ -157,6 +159,7 @@ func startWithUsers(t *testing.T) testServer {
 		Elections:      fakeElections{},
 		Events:         ring,
 		ServicePeriods: func() []adminapi.ServicePeriod { return nil },
+		History:        func() history.Record { return history.Record{} },
 		ForgetFaults:   func(time.Time) {},
 		Users:          users,
 		Routes:         routes,

@@ -29,6 +29,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"PreviewRecovery":   func() error { return errorOf(c.PreviewRecovery(ctx, recovery)) },
 		"Recover":           func() error { return errorOf(c.Recover(ctx, recovery)) },
 		"Audit":             func() error { return errorOf(c.Audit(ctx)) },
+		"History":           func() error { return c.History(ctx, nil) },
 		"ServicePeriods":    func() error { return errorOf(c.ServicePeriods(ctx)) },
 		"Browse":            func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
 		"ChangeMembers":     func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },

@@ -44,6 +44,7 @@ func (s *Server) routes() []route {
 		{"service periods", "GET /v1/service-periods", auth.View, func(w http.ResponseWriter, _ *http.Request) {
 			writeJSON(w, s.cfg.ServicePeriods())
 		}},
+		{"history", "GET /v1/history", auth.View, inOwnLane(s.handleHistory)},
 		{"metrics", "GET /metrics", auth.View, inOwnLane(s.cfg.Metrics.ServeHTTP)},
 		{"clients", "GET /v1/clients", auth.View, inOwnLane(withQueue(s.handleClients))},
 		{"clients", "GET /v1/clients/changes", auth.View, inOwnLane(s.handleClientChanges)},

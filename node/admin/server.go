@@ -33,6 +33,7 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/auth"
 	brokerroute "baton/node/broker/route"
 	"baton/node/internal/panics"
@@ -80,6 +81,7 @@ type Config struct {
 	Elections  Elections
 	// ServicePeriods returns the periods in which the cluster could serve clients, oldest first.
 	ServicePeriods func() []adminapi.ServicePeriod
+	History        func() history.Record // serves GET /v1/history
 	// ForgetFaults removes the node's crashes and link breaks up to a time from its history.
 	ForgetFaults func(until time.Time)
 	Guard        QuorumGuard // nil disables the protection of the quorum

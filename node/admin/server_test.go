@@ -14,6 +14,7 @@ import (
 	"baton/node/admin"
 	"baton/node/admin/events"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/auth/revocation"
 )
 
@@ -72,6 +73,7 @@ func startWith(t *testing.T, f interface {
 		Advertised:     "n1.example:61611",
 		ForgetFaults:   func(time.Time) {},
 		ServicePeriods: func() []adminapi.ServicePeriod { return nil },
+		History:        func() history.Record { return history.Record{} },
 	})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring

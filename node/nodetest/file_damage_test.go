@@ -104,6 +104,7 @@ var fileKinds = []fileKind{
 	{name: "RECOVERIES", pattern: "RECOVERIES"},
 	{name: "audit log", pattern: "audit*.jsonl*"},
 	{name: "service periods", pattern: "service.json.gz"},
+	{name: "history", pattern: "history.json.gz"},
 	{name: "lock", pattern: "lock"},
 	{name: "reserve", pattern: "reserve-*"},
 	{name: "partly received snapshot", pattern: "incoming/*"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/health"
 )
 
@@ -74,6 +75,17 @@ func redactStatus(s *adminapi.Status) {
 	}
 	if file := s.ConfigFile; file != nil && file.Problem != "" {
 		file.Problem = redacted
+	}
+}
+
+// redactEpisodes removes the causes that can contain the text that redactStatus removes.
+func redactEpisodes(list []history.Episode) {
+	for i, e := range list {
+		switch e.Kind {
+		case health.DeadLettering, health.TopicDropping, health.Configuration:
+			list[i].Cause = redacted
+			list[i].LastCause = ""
+		}
 	}
 }
 

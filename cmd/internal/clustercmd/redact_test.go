@@ -11,6 +11,7 @@ import (
 
 	"baton/node/admin/audit"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/health"
 )
 
@@ -51,8 +52,17 @@ func TestRedactStatusAndEvents(t *testing.T) {
 		ConfigFile: &adminapi.ConfigFile{Problem: "line 3: SECRET"},
 	}
 	redactStatus(&status)
+	episodes := []history.Episode{
+		{Kind: health.DeadLettering, Cause: "SECRET", LastCause: "SECRET"},
+		{Kind: health.TopicDropping, Cause: "SECRET"},
+		{Kind: health.Configuration, Cause: "line 3: SECRET"},
+		{Kind: health.DiskSlow, Cause: "slow"},
+	}
+	redactEpisodes(episodes)
+	assert.Equal(t, "slow", episodes[3].Cause)
 	text, err := json.Marshal([]any{
 		status,
+		episodes,
 		redactEvent(adminapi.Event{Kind: adminapi.KindUsers, Text: "cannot reload the users file: SECRET"}),
 		redactEvent(adminapi.Event{Kind: adminapi.KindConfigInvalid, Text: "line 3: SECRET"}),
 	})

@@ -22,16 +22,17 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/zkclient/fourletter"
 )
 
 const supportBundleHelp = `Write a tar.gz archive for a bug report or an incident review. It contains the
 cluster's status and problems, the ZooKeeper state, and each reachable node's
-status, recent events and logs, effective configuration, queues, and goroutine and
-heap profiles. It also lists the leader's clients. The default FILE is
-baton-support-TIME.tar.gz. If FILE is -, the archive goes to standard output and
-the summary to standard error.
+status, history of the last 24 hours, recent events and logs, effective
+configuration, queues, and goroutine and heap profiles. It also lists the leader's
+clients. The default FILE is baton-support-TIME.tar.gz. If FILE is -, the archive
+goes to standard output and the summary to standard error.
 
 The command needs neither ZooKeeper nor a leader. It reports the items that it
 could not collect, and lists them in manifest.json. Logs and configuration need
@@ -228,6 +229,11 @@ func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string
 	wg.Go(func() {
 		queues, err := node.Queues(ctx)
 		b.addJSON(dir+"/queues.json", queues, err)
+	})
+	wg.Go(func() {
+		record, err := history.Fetch(ctx, node)
+		redactEpisodes(record.Episodes)
+		b.addJSON(dir+"/history.json", record, err)
 	})
 	wg.Go(func() {
 		events, err := recentEvents(ctx, node)
