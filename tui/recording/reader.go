@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/adminapi/history"
 	"baton/tui/component"
 	"baton/tui/data"
 )
@@ -50,7 +51,8 @@ type frame struct {
 	events, logs int // total numbers of events and log lines up to this frame
 	// The first foreignEvents events and foreignLogs log lines belong to other clusters than this frame shows.
 	foreignEvents, foreignLogs int
-	history                    data.History
+	history                    history.History
+	past                       *history.Past
 	switches                   int              // number of changes of the cluster up to this frame
 	actions                    []adminapi.Event // newest actions on this cluster; frames share the backing array
 }
@@ -183,7 +185,8 @@ func (l *loader) addFrame(line []byte) error {
 		Switch  bool
 		Events  []adminapi.Event
 		Logs    []data.LogLine
-		Samples []data.Sample
+		Samples []history.Sample
+		Past    *history.Past
 	}
 	if err := json.Unmarshal(line, &f); err != nil {
 		return err
@@ -197,12 +200,12 @@ func (l *loader) addFrame(line []byte) error {
 		f.T = max(f.T, previous.t) // the clock may have moved backward
 	}
 	foreignEvents, foreignLogs := previous.foreignEvents, previous.foreignLogs
-	history, switches, actions := previous.history, previous.switches, previous.actions
+	samples, switches, actions := previous.history, previous.switches, previous.actions
 	if f.Switch {
 		switches++
 		actions = nil
 		foreignEvents, foreignLogs = previous.events, previous.logs
-		history = nil
+		samples = nil
 	}
 	cost := itemCost + l.addEventsAndLogs(f.Events, f.Logs)
 	for _, e := range l.events[len(l.events)-len(f.Events):] {
@@ -212,9 +215,11 @@ func (l *loader) addFrame(line []byte) error {
 		}
 	}
 	for _, sample := range data.Sanitized(f.Samples) {
-		history = history.Append(sample)
+		samples = samples.Append(sample)
 		cost += sampleCost(sample)
 	}
+	past, pastCost := validPast(f.Past)
+	cost += pastCost
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{
@@ -224,7 +229,8 @@ func (l *loader) addFrame(line []byte) error {
 		line:          l.count,
 		events:        l.skipped.events + len(l.events),
 		logs:          l.skipped.logs + len(l.logs),
-		history:       history,
+		history:       samples,
+		past:          cmp.Or(past, previous.past),
 		switches:      switches,
 		actions:       actions,
 		foreignEvents: foreignEvents,
@@ -232,6 +238,22 @@ func (l *loader) addFrame(line []byte) error {
 	})
 	l.appendToBlock(line)
 	return nil
+}
+
+// validPast returns a sanitized copy of a decoded past without its invalid samples, and its estimated memory use in
+// bytes. The past may be nil.
+func validPast(decoded *history.Past) (past *history.Past, cost int) {
+	if decoded == nil {
+		return nil, 0
+	}
+	past = data.Sanitized(decoded)
+	samples := past.Samples
+	past.Samples = nil
+	for _, sample := range samples {
+		past.Samples = past.Samples.Append(sample)
+		cost += sampleCost(sample)
+	}
+	return past, cost + itemCost*(len(past.Answered)+len(past.Recorded)+len(past.Gaps))
 }
 
 // appendToBlock adds a line to the incomplete block, and ends the block if it is full.
@@ -269,7 +291,7 @@ func eventCost(e adminapi.Event) int {
 }
 
 // sampleCost returns the estimated memory for a sample and for its copies in compacted histories, in bytes.
-func sampleCost(s data.Sample) int {
+func sampleCost(s history.Sample) int {
 	cost := 2*itemCost + len(s.Winner)
 	for _, n := range s.Nodes {
 		cost += 3*memberBytes + len(n.ID) + len(n.Leader)
@@ -447,6 +469,7 @@ func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 	}
 	s.Queues = slices.Clone(r.queues)
 	s.History = f.history
+	s.Past = f.past
 	setTrends(s)
 	r.setEventsAndLogs(s, f)
 	s.Derive()

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/health"
 	"baton/tui/data"
 	"baton/tui/report"
@@ -21,7 +22,7 @@ func TestTimelineHasOneOrderOfTime(t *testing.T) {
 	s := tuitest.MustState("healthy")
 	s.At = minute(10)
 	s.Problems = []health.Problem{{Count: 1}}
-	s.ProblemLog = &data.ProblemLog{Since: minute(-5), Episodes: []data.Episode{
+	s.ProblemLog = &history.ProblemLog{Since: minute(-5), Episodes: []history.Episode{
 		{Kind: health.ConsumerStalled, Severity: health.Warning, Label: "[a](b)|", Cause: "stalled", Start: minute(-9), End: minute(3)},
 		{Kind: health.QueuePaused, Severity: health.Warning, Label: "orders", Cause: "paused", Start: minute(4), Listed: minute(5)},
 	}}
@@ -63,4 +64,19 @@ func TestReportNamesAForcedRecovery(t *testing.T) {
 	text := report.New(s, nil, s.At).Markdown()
 	require.Regexp(t, `\| recovery \| .*, ended by a forced recovery: 2 minutes may be lost \|`, text)
 	require.Regexp(t, `\| sealed \| .* \| This phase waited for a forced recovery`, text)
+}
+
+func TestReportSaysWhoseRecordIsMissing(t *testing.T) {
+	s := tuitest.MustState("attached")
+	s.LogProblems(nil)
+	night := history.Span{From: s.At.Add(-2 * time.Hour).UnixMilli(), To: s.At.Add(-time.Hour).UnixMilli()}
+	s.Past = &history.Past{
+		Samples:  history.History{{From: night.From, To: night.To}},
+		Answered: []string{"n2", "n3"},
+		Recorded: []string{"n2", "n3"},
+		Gaps:     []history.Gap{{Span: night, Leader: "n1"}},
+	}
+	r := report.New(s, nil, s.At)
+	require.Equal(t, night.From, r.From.UnixMilli())
+	require.Regexp(t, `(?s)No record of problems from .*: n1 led, and has not answered.*There is no record from n1`, r.Markdown())
 }
