@@ -47,7 +47,7 @@ type dueRun struct {
 	log *brokertest.Log
 	b   *broker.Broker
 
-	ahead  atomic.Int64 // offset of the leader's clock from the true time, in nanoseconds
+	clock  wallClock
 	faulty atomic.Bool
 	slow   slowLog
 
@@ -71,13 +71,26 @@ func newDueRun(t *testing.T, seed uint64) *dueRun {
 	return r
 }
 
-func (r *dueRun) now() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
+// A wallClock is a leader's clock that a test can step. The scheduler scans the index in each second of a sleep,
+// so a test jumps over long periods.
+type wallClock struct {
+	ahead atomic.Int64 // offset from the true time, in nanoseconds
+}
+
+func (c *wallClock) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+
+// jump advances the clock by d. It sleeps for the last two seconds, in which the scheduler notices the step.
+func (c *wallClock) jump(d time.Duration) {
+	const sleep = 2 * time.Second
+	c.ahead.Add(int64(d - sleep))
+	batontest.AdvanceClock(sleep)
+}
 
 func (r *dueRun) lead() {
 	r.slow.begin()
 	r.b = r.log.Broker(r.t, func(c *broker.Config) {
 		c.Proposer = &r.slow
-		c.Now = r.now
+		c.Now = r.clock.now
 		c.CatchUp = r.slow.catchUp
 	})
 }
@@ -100,7 +113,7 @@ func (r *dueRun) run() {
 			r.lead()
 			client = attach(r.t, r.b)
 		case n < 8:
-			r.ahead.Add(int64(time.Duration(r.rng.IntN(20)-10) * []time.Duration{time.Millisecond, time.Second, time.Hour}[r.rng.IntN(3)]))
+			r.clock.ahead.Add(int64(time.Duration(r.rng.IntN(20)-10) * []time.Duration{time.Millisecond, time.Second, time.Hour}[r.rng.IntN(3)]))
 		case n < 14:
 			r.remove()
 		case n < 40:
@@ -110,9 +123,12 @@ func (r *dueRun) run() {
 		}
 	}
 	r.faulty.Store(false)
-	batontest.AdvanceClock(200 * time.Hour) // exceeds the total by which clocks were set back
+	r.clock.jump(200 * time.Hour)       // exceeds the total by which clocks were set back
+	batontest.AdvanceClock(time.Minute) // lets a stalled commit and the repetitions end
 	before := r.log.Depth("ticks")
-	batontest.AdvanceClock(100 * duePeriod * time.Millisecond)
+	for range 100 {
+		r.clock.jump(duePeriod * time.Millisecond)
+	}
 	require.InDelta(r.t, 100, r.log.Depth("ticks")-before, 1, "what goes on for ever goes on once")
 	r.check()
 }
@@ -121,7 +137,7 @@ func (r *dueRun) run() {
 func (r *dueRun) send(c *consumer, body string, p deliverytime.Plan, queue string) error {
 	require.NoError(r.t, c.sess.Schedules.Send(queueNamed(queue), record.Message{
 		Priority:  4,
-		Timestamp: r.now().UnixMilli(),
+		Timestamp: r.clock.now().UnixMilli(),
 		Body:      []byte(body),
 	}, p, "", "r"))
 	return r.outcome(c)
@@ -138,7 +154,7 @@ func (r *dueRun) outcome(c *consumer) error {
 
 func (r *dueRun) job(c *consumer) {
 	name := strconv.Itoa(len(r.jobs))
-	now := r.now().UnixMilli()
+	now := r.clock.now().UnixMilli()
 	first := 1 + r.rng.Int64N([]int64{20, 2000, 600_000}[r.rng.IntN(3)])
 	j := dueJob{times: 1, due: now + first}
 	j.expires = r.rng.IntN(4) == 0

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -16,17 +15,17 @@ import (
 
 // leaderIn configures a broker whose machine has a local zone, and whose
 // --cron-time-zone is configured.
-func leaderIn(t *testing.T, local, configured string) func(*broker.Config) {
+func leaderIn(t *testing.T, clock *wallClock, local, configured string) func(*broker.Config) {
 	loc, err := time.LoadLocation(local)
 	require.NoError(t, err)
 	return func(c *broker.Config) {
-		c.CronZone, c.Now = configured, func() time.Time { return time.Now().In(loc) }
+		c.CronZone, c.Now = configured, func() time.Time { return clock.now().In(loc) }
 	}
 }
 
 // requireDaily advances to the next run of the only schedule under each of several
 // leaders, and checks the schedule's zone and its time of day in UTC.
-func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders ...func(*broker.Config)) {
+func requireDaily(t *testing.T, log *brokertest.Log, clock *wallClock, zone, utc string, leaders ...func(*broker.Config)) {
 	for i, leader := range leaders {
 		b := log.Broker(t, leader)
 		page, err := b.Admin().Schedules(adminapi.ListSchedules{Limit: 10})
@@ -35,7 +34,7 @@ func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders .
 		next := page.Schedules[0].Next.Time()
 		require.Equal(t, zone, page.Schedules[0].Zone)
 		require.Equal(t, utc, next.UTC().Format("15:04"))
-		batontest.AdvanceClock(time.Until(next) + time.Second)
+		clock.jump(next.Sub(clock.now()) + time.Second)
 		require.Equal(t, i+1, log.Depth("q"))
 		b.Close()
 	}
@@ -51,11 +50,14 @@ func TestCronZoneDoesNotDependOnTheLeader(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
-			b := log.Broker(t, leaderIn(t, "Asia/Tokyo", configured))
+			clock := &wallClock{}
+			b := log.Broker(t, leaderIn(t, clock, "Asia/Tokyo", configured))
 			attach(t, b).scheduleMessage(t, "q", "daily", deliverytime.Plan{Cron: "0 3 * * *"})
 			b.Close()
-			requireDaily(t, log, want[0], want[1], leaderIn(t, "America/New_York", ""), leaderIn(t, "UTC", "Europe/Berlin"),
-				leaderIn(t, "Asia/Tokyo", ""))
+			requireDaily(t, log, clock, want[0], want[1],
+				leaderIn(t, clock, "America/New_York", ""),
+				leaderIn(t, clock, "UTC", "Europe/Berlin"),
+				leaderIn(t, clock, "Asia/Tokyo", ""))
 		})
 	}
 }
@@ -69,9 +71,13 @@ func TestCronSyntaxDoesNotDependOnTheLeader(t *testing.T) {
 			attach(t, b).scheduleMessage(t, "q", "daily", deliverytime.Plan{Cron: cron})
 			b.Close()
 
-			b = log.Broker(t, func(c *broker.Config) { c.SchedulesLikeActiveMQ = !likeActiveMQ })
+			var clock wallClock
+			b = log.Broker(t, func(c *broker.Config) {
+				c.SchedulesLikeActiveMQ = !likeActiveMQ
+				c.Now = clock.now
+			})
 			for range 5 * 60 { // the clock starts at midnight
-				batontest.AdvanceClock(time.Minute)
+				clock.jump(time.Minute)
 			}
 			require.Equal(t, want, log.Depth("q"))
 			page, err := b.Admin().Schedules(adminapi.ListSchedules{Limit: 10})
