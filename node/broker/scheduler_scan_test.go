@@ -1,4 +1,4 @@
-package scheduler_test
+package broker_test
 
 import (
 	"sync/atomic"
@@ -19,36 +19,36 @@ import (
 	"baton/store/record"
 )
 
-// core reports the times of sends and expiries.
-type core struct{ sent, expired chan time.Time }
+// stubCore reports the times of sends and expiries.
+type stubCore struct{ sent, expired chan time.Time }
 
-func (core) IsMissingTemporary(destination.Destination) bool          { return false }
-func (core) CheckSend(destination.Destination, *record.Message) error { return nil }
-func (core) NewWaiter(chan struct{}) scheduler.Waiter                 { return nil }
-func (c core) NewBatch() scheduler.Batch {
-	return batch{c, &proposal.Proposal{}}
+func (stubCore) IsMissingTemporary(destination.Destination) bool          { return false }
+func (stubCore) CheckSend(destination.Destination, *record.Message) error { return nil }
+func (stubCore) NewWaiter(chan struct{}) scheduler.Waiter                 { return nil }
+func (c stubCore) NewBatch() scheduler.Batch {
+	return stubBatch{c, &proposal.Proposal{}}
 }
 
-func (c core) Expire(list []index.Due, now time.Time) bool {
+func (c stubCore) Expire(list []index.Due, now time.Time) bool {
 	for range list {
 		c.expired <- now
 	}
 	return true
 }
 
-type batch struct {
-	core
+type stubBatch struct {
+	stubCore
 	p *proposal.Proposal
 }
 
-func (b batch) Proposal() *proposal.Proposal { return b.p }
-func (b batch) Publish()                     {}
+func (b stubBatch) Proposal() *proposal.Proposal { return b.p }
+func (b stubBatch) Publish()                     {}
 
-func (b batch) Store(string, *record.Message, bool, scheduler.Waiter) error {
+func (b stubBatch) Store(string, *record.Message, bool, scheduler.Waiter) error {
 	panic("the message is deliverable")
 }
 
-func (b batch) Send([]destination.Destination, *record.Message, bool, scheduler.Waiter) error {
+func (b stubBatch) Send([]destination.Destination, *record.Message, bool, scheduler.Waiter) error {
 	b.sent <- time.Now()
 	return nil
 }
@@ -56,7 +56,7 @@ func (b batch) Send([]destination.Destination, *record.Message, bool, scheduler.
 func TestMessagesAreHandledAtTheirDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
+		c := stubCore{make(chan time.Time, 9), make(chan time.Time, 9)}
 		start := time.Now()
 		sc := scheduler.New(log.Term(t), c, nil, c, scheduler.Config{})
 		for id, delay := range map[string]int64{"kept": 5000, "removed": 3000} {
@@ -87,7 +87,7 @@ func TestDeadlinesAfterForwardClockStep(t *testing.T) {
 		var offset atomic.Int64
 		now := func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
 		log := brokertest.NewLog()
-		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
+		c := stubCore{make(chan time.Time, 9), make(chan time.Time, 9)}
 		sc := scheduler.New(log.TermWithClock(t, now), c, queues{}, c, scheduler.Config{})
 		log.Enqueue("q", record.Message{ID: "expiring", Deadline: now().Add(time.Hour).UnixMilli()})
 		sc.Start()

@@ -1,4 +1,4 @@
-package scheduler_test
+package broker_test
 
 import (
 	"errors"
@@ -21,7 +21,7 @@ import (
 
 // A scriptedRouter records the sends and the dead letters of a scheduler, or refuses them.
 type scriptedRouter struct {
-	core
+	stubCore
 	sendErr, storeErr error
 	missing, discard  bool // the destination is a missing temporary queue; its policy discards dead letters
 
@@ -40,7 +40,7 @@ func (r *scriptedRouter) Policy(destination.Destination) *policy.Policy {
 }
 
 func (r *scriptedRouter) NewBatch() scheduler.Batch {
-	return scriptedBatch{batch{p: &proposal.Proposal{}}, r}
+	return scriptedBatch{stubBatch{p: &proposal.Proposal{}}, r}
 }
 
 func (r *scriptedRouter) add(list *[]record.Message, m *record.Message, err error) error {
@@ -53,7 +53,7 @@ func (r *scriptedRouter) add(list *[]record.Message, m *record.Message, err erro
 }
 
 type scriptedBatch struct {
-	batch
+	stubBatch
 	router *scriptedRouter
 }
 

@@ -1,4 +1,4 @@
-package scheduler_test
+package broker_test
 
 import (
 	"context"
@@ -83,7 +83,7 @@ func TestFailedSearchFailsOnlyItsOwnRemoval(t *testing.T) {
 
 func TestMessageIsNotDeliveredWhileItsRemovalIsInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core{sent: make(chan time.Time, 9)}
+		c := stubCore{sent: make(chan time.Time, 9)}
 		r := removalTest{t: t, log: brokertest.NewLog()}
 		r.Scheduler = scheduler.New(r.log.Term(t), c, queues{}, c, scheduler.Config{})
 		r.add("a", "/queue/q", 1)

@@ -1,4 +1,4 @@
-package storage_test
+package broker_test
 
 import (
 	"testing"

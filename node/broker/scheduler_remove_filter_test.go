@@ -1,4 +1,4 @@
-package scheduler_test
+package broker_test
 
 import (
 	"errors"
@@ -33,7 +33,7 @@ func runRemovalTest(t *testing.T, name string, test func(*testing.T, removalTest
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
-			test(t, removalTest{scheduler.New(log.Term(t), core{}, queues{}, core{}, scheduler.Config{}), t, log})
+			test(t, removalTest{scheduler.New(log.Term(t), stubCore{}, queues{}, stubCore{}, scheduler.Config{}), t, log})
 		})
 	})
 }
