@@ -290,6 +290,7 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 }
 
 func TestAdvisoryConsumersShareTheListOfDestinations(t *testing.T) {
+	batontest.Exhaustive(t, "measures the process's heap")
 	synctest.Test(t, func(t *testing.T) {
 		const queues, consumers = 4000, 100
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Watchers = consumers })
@@ -297,12 +298,12 @@ func TestAdvisoryConsumersShareTheListOfDestinations(t *testing.T) {
 		for i := range queues {
 			c.publish(t, fmt.Sprint("q", i), i, i)
 		}
-		before := liveHeap()
+		heap := batontest.MeasureHeap(t)
 		for range consumers {
 			c.subscribeTo(t, allAdvisories, 0)
 		}
 		synctest.Wait()
-		require.Less(t, liveHeap()-before, int64(consumers*80<<10))
+		heap.RequireGrowthBelow(consumers*80<<10, "advisory consumers")
 	})
 }
 

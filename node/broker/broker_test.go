@@ -3,7 +3,6 @@ package broker_test
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -173,23 +172,20 @@ func TestDeepQueue(t *testing.T) {
 
 // The broker's memory does not grow with the depth of a queue.
 func TestQueueDepthUsesNoMemory(t *testing.T) {
+	batontest.Exhaustive(t, "measures the process's heap")
 	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Proposer, c.Messages = &emptyStore{}, &emptyStore{} })
 	sequence := 0
-	heapGrowth := func() int64 {
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
+	enqueue := func() {
 		for range 100_000 {
 			sequence++
 			e := &record.Enqueue{Message: record.Message{Body: make([]byte, 64)}}
 			b.Enqueued("q", record.Sequence(sequence), record.Position(sequence*100), 100, 1, e)
 		}
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		return int64(after.HeapAlloc) - int64(before.HeapAlloc)
 	}
-	// One measurement can include the index that brokertest opens in the background for the next test.
-	require.Less(t, min(heapGrowth(), heapGrowth(), heapGrowth()), int64(512<<10))
+	enqueue() // fills the caches
+	heap := batontest.MeasureHeap(t)
+	enqueue()
+	heap.RequireGrowthBelow(512<<10, "100,000 messages")
 }
 
 // emptyStore is a log without content that ignores proposals.

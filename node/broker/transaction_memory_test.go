@@ -2,27 +2,18 @@ package broker_test
 
 import (
 	"errors"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/store/record"
 	"baton/store/vfs"
 )
-
-// liveHeap returns the size of the reachable objects in bytes.
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC() // the second cycle empties the pools
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
 
 func TestTransactionsStayWithinTheirMemory(t *testing.T) {
 	const budget = 4 << 20
@@ -49,13 +40,13 @@ func TestTransactionsStayWithinTheirMemory(t *testing.T) {
 				c.SpoolDir = t.TempDir()
 			})
 			c := attach(t, b)
-			before := liveHeap()
+			heap := batontest.MeasureHeap(t)
 			var err error
 			for i := 0; err == nil; i++ {
 				err = open(c.sess, strconv.Itoa(i))
 			}
 			require.ErrorContains(t, err, "--memory, share transactions")
-			require.Less(t, liveHeap()-before, int64(budget*5/4))
+			heap.RequireGrowthBelow(budget*5/4, "open transactions")
 
 			reader := attach(t, b)
 			reader.publish(t, "work", 1, 1)

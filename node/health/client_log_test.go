@@ -2,13 +2,13 @@ package health_test
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/health"
 )
 
@@ -49,20 +49,14 @@ func TestRefusalsOfManyClientsAreOneProblem(t *testing.T) {
 }
 
 func TestClientLogIsBounded(t *testing.T) {
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	var log health.ClientLog
-	before := heap()
+	heap := batontest.MeasureHeap(t)
 	for i := range 20_000 {
 		text := fmt.Sprint(i, strings.Repeat("x", 2000))
 		client := health.Client{Name: text, User: text, Host: fmt.Sprint("host", i)}
 		log.AddRefusal(start, health.Refusal{Operation: health.Connections, Reason: text, Client: client})
 		log.AddClose(start, client, time.Millisecond)
 	}
-	require.Less(t, heap()-before, int64(1<<20))
+	heap.RequireGrowthBelow(1<<20, "20,000 clients")
 	require.Len(t, log.Symptoms(start), 1)
 }

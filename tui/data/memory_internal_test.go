@@ -99,27 +99,18 @@ func (d *simulatedRun) status(id string, i int) adminapi.Status {
 	return st
 }
 
-func heap() int64 {
-	runtime.GC()
-	runtime.GC() // free finalized and pooled objects of earlier tests
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
-
 // A console retains two minutes of snapshots. They must use only a few megabytes, however long it
 // runs.
 func TestSourceMemoryIsBounded(t *testing.T) {
 	batontest.Long(t, "simulates a long run")
-	before := heap()
+	heap := batontest.MeasureHeap(t)
 	d := newSimulatedRun(t)
 	d.advance(held)
-	require.Less(t, heap()-before, int64(8<<20), "two minutes of snapshots")
+	heap.RequireGrowthBelow(8<<20, "two minutes of snapshots")
 	d.advance(5 * 60 * 4)
-	early := heap()
+	heap = batontest.MeasureHeap(t)
 	d.advance(15 * 60 * 4)
-	late := heap()
-	require.Less(t, late-early, int64(1<<20), "what a quarter of an hour added")
+	heap.RequireGrowthBelow(1<<20, "another quarter of an hour")
 	last := d.held[len(d.held)-1]
 	require.Equal(t, 2*(d.step/20), len(last.Events), "all of them")
 	require.Equal(t, 3, last.Chains.Replicas, "compared before the points were dropped")

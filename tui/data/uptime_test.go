@@ -172,7 +172,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 	batontest.Long(t, "simulates a long run")
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
 		node := 2
-		churn := func(d time.Duration) (heap uint64, goroutines int) {
+		churn := func(d time.Duration) (goroutines int) {
 			for range d / (20 * time.Second) {
 				node++
 				c.change(func() {
@@ -183,16 +183,14 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 				src.AddEvent("", fmt.Sprintf("%05000d", node))
 				batontest.AdvanceClock(20 * time.Second)
 			}
-			var stats runtime.MemStats
-			runtime.GC()
-			runtime.ReadMemStats(&stats)
-			return stats.HeapAlloc, runtime.NumGoroutine()
+			return runtime.NumGoroutine()
 		}
 		const period = 100 * 20 * time.Second // the log buffer and the event buffer are trimmed twice per period
-		heap, goroutines := churn(period)
-		laterHeap, laterGoroutines := churn(4 * period) // ends at a similar point between two trims of the buffers
+		goroutines := churn(period)
+		heap := batontest.MeasureHeap(t)
+		laterGoroutines := churn(4 * period) // ends at a similar point between two trims of the buffers
 		require.Equal(t, []string{"n1", fmt.Sprint("n", node)}, nodeIDs(src.Snapshot()))
 		require.LessOrEqual(t, laterGoroutines, goroutines)
-		require.Less(t, laterHeap, heap+1<<20)
+		heap.RequireGrowthBelow(1<<20, "four more periods")
 	})
 }

@@ -63,6 +63,7 @@ type heldProposal struct {
 
 // NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
+	openRequests <- struct{}{}
 	emptyIndex := <-opened
 	return &Log{
 		Index:     emptyIndex,
@@ -417,12 +418,17 @@ func (l *Log) currentSink() index.Sink {
 	return l.broker
 }
 
-// opened supplies indexes that were opened outside any synctest bubble. An index cannot be opened
-// inside a bubble, because some of its goroutines run for a second after Close.
-var opened = func() <-chan *index.Index {
+// Each value in openRequests makes a goroutine outside any synctest bubble send a new index to opened. An index
+// cannot be opened inside a bubble, because some of its goroutines run for a second after Close.
+var (
+	openRequests = make(chan struct{})
+	opened       = openIndexes(openRequests)
+)
+
+func openIndexes(requests <-chan struct{}) <-chan *index.Index {
 	c := make(chan *index.Index)
 	go func() {
-		for {
+		for range requests {
 			ix, err := index.Open(vfstest.NewMem(), "/index")
 			if err != nil {
 				panic(err)
@@ -431,7 +437,7 @@ var opened = func() <-chan *index.Index {
 		}
 	}()
 	return c
-}()
+}
 
 // Depth returns the number of live messages in a queue.
 func (l *Log) Depth(name string) int {

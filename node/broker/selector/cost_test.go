@@ -122,15 +122,8 @@ func TestLargeRegularExpressionsAreRefused(t *testing.T) {
 	}
 }
 
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
-
 func TestSizeCoversTheHeap(t *testing.T) {
+	batontest.Exhaustive(t, "measures the process's heap")
 	join := func(format, separator string, n int) string {
 		parts := make([]string, n)
 		for i := range parts {
@@ -157,22 +150,18 @@ func TestSizeCoversTheHeap(t *testing.T) {
 		"REGEX('^" + join(`\x{1%03d}?`, "", 100) + "$', a)",
 		"REGEX('" + strings.Repeat(`(\w)`, 500) + "', a)",
 	}
-	for _, text := range batontest.Sample(texts, 4) {
+	for _, text := range texts {
 		const copies = 50
 		sets := make([]selector.Set[*selector.Selector], copies)
 		var counted int64
-		before := liveHeap()
+		heap := batontest.MeasureHeap(t)
 		for i := range sets {
 			s := mustParse(t, text)
 			sets[i].Add(s, s)
 			counted += s.Size() + s.Filter().IndexSize()
 		}
-		used := liveHeap() - before
-		runtime.KeepAlive(sets)
-		t.Logf("%.30s: %d bytes counted, %d used", text, counted/copies, used/copies)
 		const noise = 8 << 10
-		if used > counted+noise {
-			t.Errorf("%.30s: the size is too low", text)
-		}
+		heap.RequireGrowthBelow(counted+noise, fmt.Sprintf("%.30s", text))
+		runtime.KeepAlive(sets)
 	}
 }

@@ -163,16 +163,12 @@ func TestOutputIsBounded(t *testing.T) {
 			p.send("q", strings.Repeat("x", size), "receipt:"+strconv.Itoa(i))
 			p.wantReceipt(strconv.Itoa(i))
 		}
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
+		heap := batontest.MeasureHeap(t)
 		c := dial(t, address, "1.2")
 		c.subscribe("q", "client-individual")
 		c.want("MESSAGE")
 		p.publish("other", "1") // other clients are still served
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
+		heap.RequireGrowthBelow(16<<20, "the output of one consumer")
 		for range n - 1 { // all messages arrive when the client reads again
 			c.want("MESSAGE")
 		}

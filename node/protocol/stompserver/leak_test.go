@@ -20,7 +20,7 @@ import (
 // A closed connection retains no memory, whatever its client did.
 func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 	// Real time: it measures the heap, which would include the in-memory network.
-	batontest.Long(t, "opens 9,000 connections")
+	batontest.Exhaustive(t, "opens 9,000 connections, and measures the process's heap")
 	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{
 		"refused by a full queue": {"SEND destination:/queue/full receipt:end"},
@@ -77,16 +77,16 @@ func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 					})
 				})
 				dial(t, address, "1.2").publish("full", "x")
-				var before int64
+				var heap batontest.Heap
 				for i := range 2 * times {
 					if i == times {
 						eventually(t, "connections end", func() bool { return s.Stats().Connections == 1 })
-						before = heap()
+						heap = batontest.MeasureHeap(t)
 					}
 					visit(t, address, i, frames, polite)
 				}
 				eventually(t, "connections end", func() bool { return s.Stats().Connections == 1 })
-				require.Less(t, (heap()-before)/times, int64(most), "bytes for each client")
+				heap.RequireGrowthBelow(times*most, "closed connections")
 			})
 		}
 	}

@@ -2,7 +2,6 @@ package stompserver_test
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/connector"
 )
@@ -64,15 +64,6 @@ func (c *client) consumeAll(t *testing.T, queue string, n int) {
 	}
 }
 
-// heap returns the live heap in bytes. A sync.Pool releases its buffers in the second collection.
-func heap() int64 {
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
-
 // Stalled consumers hold at most half of the output budget plus one message each. A consumer that
 // reads is not delayed, and no client is disconnected.
 func TestStalledConsumersUseBoundedMemory(t *testing.T) {
@@ -81,7 +72,7 @@ func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 		const slow = 40
 		fillQueue(t, address, "slow", 4*slow)
 		fillQueue(t, address, "fast", 50)
-		before := heap()
+		heap := batontest.MeasureHeap(t)
 		var all []*client
 		for range slow {
 			c := dialRaw(t, address)
@@ -90,7 +81,7 @@ func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 			all = append(all, c)
 		}
 		synctest.Wait()
-		require.Less(t, heap()-before, int64(budgetMemory*3/2), "without a budget they hold 36 MiB")
+		heap.RequireGrowthBelow(budgetMemory*3/2, "stalled consumers") // 36 MiB without a budget
 		require.LessOrEqual(t, s.Stats().OutputBytes, int64(budgetMemory))
 		require.Greater(t, s.Stats().OutputBytes, int64(budgetMemory/2))
 		require.Zero(t, s.Stats().OutputWaiting)
@@ -133,14 +124,14 @@ func TestStalledConsumersReleaseMemoryUnderPressure(t *testing.T) {
 		const slow = 300
 		fillQueue(t, address, "slow", slow)
 		fillQueue(t, address, "fast", 50)
-		before := heap()
+		heap := batontest.MeasureHeap(t)
 		for range slow {
 			c := dialRaw(t, address)
 			c.connect("1.2")
 			c.consume("slow")
 		}
 		synctest.Wait()
-		require.Less(t, heap()-before, int64(budgetMemory*3/2), "without a budget they hold 73 MiB")
+		heap.RequireGrowthBelow(budgetMemory*3/2, "stalled consumers") // 73 MiB without a budget
 		require.LessOrEqual(t, s.Stats().OutputBytes, int64(budgetMemory))
 		require.Positive(t, s.Stats().OutputWaiting)
 
@@ -178,11 +169,11 @@ func TestPendingOutputSharesLargeBody(t *testing.T) {
 		p := dialRaw(t, address)
 		body := strings.Repeat("0123456789", 100_000)
 		p.connect("1.2")
-		before := heap()
+		heap := batontest.MeasureHeap(t)
 		p.raw("SEND\ndestination:/topic/t\nreceipt:r\n\n" + body + "\x00")
 		p.wantReceipt("r")
 		synctest.Wait()
-		require.Less(t, heap()-before, int64(10*len(body)))
+		heap.RequireGrowthBelow(int64(10*len(body)), "30 pending copies")
 		require.InDelta(t, len(body), s.Stats().OutputBytes, 16<<10)
 		for _, c := range all {
 			require.True(t, string(c.want("MESSAGE").Body) == body)

@@ -108,14 +108,14 @@ func TestUnloadedBodiesLeaveTheHeap(t *testing.T) {
 			c.connect("1.2")
 			clients = append(clients, c)
 		}
-		before := heap()
+		heap := batontest.MeasureHeap(t)
 		for _, c := range clients {
 			c.consume("q")
 		}
 		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, slow, s.Stats().Connections)
 		require.Zero(t, s.Stats().OutputWaiting)
-		require.Less(t, heap()-before, int64(slow*budgetMessage/2))
+		heap.RequireGrowthBelow(slow*budgetMessage/2, "stalled consumers")
 	})
 }
 
