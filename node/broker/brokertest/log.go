@@ -30,6 +30,7 @@ import (
 type Log struct {
 	*index.Index
 	clusterID string
+	deadlines deadlineCache
 
 	mu         sync.Mutex
 	apply      sync.Mutex // serializes the application of batches
@@ -376,9 +377,16 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 }
 
 func (l *Log) applyBatch(b []byte, to index.Sink) {
-	if err := l.Index.Apply(b, to); err != nil {
+	if err := l.Apply(b, to); err != nil {
 		panic(err)
 	}
+}
+
+// Apply applies sealed batches to the index; see index.Index.Apply. Calls must not overlap.
+func (l *Log) Apply(b []byte, to index.Sink) error {
+	l.deadlines.reset(true)
+	defer l.deadlines.reset(false)
+	return l.Index.Apply(b, to)
 }
 
 // Move rewrites a live message at a new position, as compaction does. The old position becomes unreadable. The
@@ -457,6 +465,9 @@ func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry
 func (l *Log) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
 	if err := l.scanFault(); err != nil {
 		return nil, err
+	}
+	if l.deadlines.noneUpTo(t, l.Index) {
+		return nil, nil
 	}
 	return l.Index.DueBefore(t, after, limit, match)
 }

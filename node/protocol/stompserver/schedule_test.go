@@ -152,7 +152,7 @@ func TestSchedulerManagement(t *testing.T) {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}
-		batontest.AdvanceClock(48 * time.Hour)
+		batontest.AdvanceClock(3*time.Hour + time.Minute) // the clock starts at midnight, so all removed messages would be due
 		require.Zero(t, log.Depth("q"))
 	})
 }
