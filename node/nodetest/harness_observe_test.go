@@ -76,20 +76,20 @@ func (c *Cluster) ChangeMembers(join, leave []string) {
 }
 
 // Until polls problem until it returns "". If that takes longer than [WaitTimeout], the test fails
-// with the last result.
+// with the last result. The interval is 2% of the time waited so far, because a poll costs more than an idle cluster.
 func (c *Cluster) Until(what string, problem func() string) {
 	c.t.Helper()
 	deadline := time.NewTimer(WaitTimeout)
 	defer deadline.Stop()
-	again := time.NewTicker(2 * time.Millisecond)
-	defer again.Stop()
+	began := time.Now()
 	for {
 		p := problem()
 		if p == "" {
 			return
 		}
+		interval := min(max(time.Since(began)/50, 2*time.Millisecond), 100*time.Millisecond)
 		select {
-		case <-again.C:
+		case <-time.After(interval):
 		case <-deadline.C:
 			c.t.Fatalf("%s: not within %v: %s", what, WaitTimeout, p)
 		}

@@ -156,6 +156,7 @@ func (c *Cluster) StartZooKeeper() {
 	cfg := devserver.Config{
 		Listen:            c.zkAt,
 		Network:           c.network,
+		NoSync:            true, // no test loses power
 		MinSessionTimeout: zktest.MinSessionTimeout,
 		MaxSessionTimeout: zktest.MaxSessionTimeout,
 	}
