@@ -273,7 +273,7 @@ func testsInitializer(s *ast.IfStmt) bool {
 }
 
 // TestTestsDoNotSleep requires tests to wait on a condition, or to advance a fake clock with
-// batontest.AdvanceClock. If elapsed time is itself the injected fault, a trailing "real time:" comment
+// synctest.Sleep. If elapsed time is itself the injected fault, a trailing "real time:" comment
 // must give the reason.
 func TestTestsDoNotSleep(t *testing.T) {
 	sleeps := regexp.MustCompile(`(^|[{;])\s*(time\.Sleep|<-time\.After|<-time\.NewTimer)\(`)
@@ -284,7 +284,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 		}
 		for i, line := range strings.Split(f.text, "\n") {
 			if strings.Contains(line, "time.") && sleeps.MatchString(line) && !strings.Contains(line, "// real time: ") {
-				t.Errorf("%s:%d sleeps: wait on a condition, or use batontest.AdvanceClock", f.name, i+1)
+				t.Errorf("%s:%d sleeps: wait on a condition, or use synctest.Sleep", f.name, i+1)
 			}
 		}
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 // AdvanceClock blocks until the fake clock of a [testing/synctest] bubble has advanced by d. It panics
-// outside a bubble, where it would sleep in real time. Tests use it instead of time.Sleep.
+// outside a bubble, where it would sleep in real time. A test's own goroutine calls synctest.Sleep instead.
+// Other goroutines and fakes need this function, because synctest.Sleep panics if two goroutines wait at once.
 func AdvanceClock(d time.Duration) {
 	// The first line of a stack trace names the goroutine's bubble.
 	var buf [128]byte
