@@ -113,7 +113,8 @@ func (r *dueRun) run() {
 			r.lead()
 			client = attach(r.t, r.b)
 		case n < 8:
-			r.clock.ahead.Add(int64(time.Duration(r.rng.IntN(20)-10) * []time.Duration{time.Millisecond, time.Second, time.Hour}[r.rng.IntN(3)]))
+			step := time.Duration(r.rng.IntN(20)-10) * []time.Duration{time.Millisecond, time.Second, time.Hour}[r.rng.IntN(3)]
+			r.clock.ahead.Add(int64(step))
 		case n < 14:
 			r.remove()
 		case n < 40:

@@ -241,9 +241,15 @@ func (r *sharedRun) newReceipt() string {
 
 func (r *sharedRun) isAnswered(a *sharedApplication, receipt string) bool {
 	synctest.Wait()
-	err, answered := a.conn.outcomes()[receipt]
-	require.NoError(r.t, err)
-	return answered
+	a.conn.mu.Lock()
+	defer a.conn.mu.Unlock()
+	for i, settled := range slices.Backward(a.conn.settled) {
+		if settled == receipt {
+			require.NoError(r.t, a.conn.errs[i])
+			return true
+		}
+	}
+	return false
 }
 
 // produce sends a job if the window has room.
