@@ -189,6 +189,7 @@ func TestMarksOfAnInterruptedSeriesAreIgnored(t *testing.T) {
 			m.log.FailProposals(broker.ErrDiskFull)
 			m.failOver()
 			m.receive("q", 50)
+			m.broker.Close() // a pending attempt must not store the note
 			m.log.FailProposals(nil)
 			m.failOver()
 		},
