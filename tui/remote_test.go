@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/tui/page"
 	"baton/tui/tuitest"
@@ -49,7 +48,7 @@ func TestRemoteConsoleSurvivesItsTerminal(t *testing.T) {
 		send := func(input string) {
 			_, err := io.WriteString(keyboard, input)
 			require.NoError(t, err)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		send(strings.Repeat("\x1b[<64;72;15M", 10_000) + "\x1b[200~" + strings.Repeat("q", 1<<20))
 		require.Empty(t, ended, "pasted text must not quit")
@@ -92,10 +91,10 @@ func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- RunRemote(t.Context(), cfg, in, io.Discard, size) }()
 		send := func(input string) {
-			batontest.AdvanceClock(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 			_, err := io.WriteString(keyboard, input)
 			require.NoError(t, err)
-			batontest.AdvanceClock(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 		}
 		flood := func() int64 {
 			for range 10 {
@@ -106,7 +105,7 @@ func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 		send(":queue orders\r")
 		require.InDelta(t, maxRemoteCommands, flood(), 10)
 
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.InDelta(t, maxRemoteCommands, flood(), 10, "the keys work again after the requests have timed out")
 
 		send("\x03")

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"baton/cmd/batontest"
 )
 
 // answerOf returns a handshake reply with its length prefix.
@@ -294,10 +292,10 @@ func TestRefusalIsTimedFromTheFirstRefusal(t *testing.T) {
 		l, _ := pipe(t)
 		s := l.s
 		s.state.id = 1
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Zero(t, s.refusedFor())
 		s.recordDialError("s:1", "s:1", ErrRefused)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		s.recordDialError("s:1", "s:1", ErrRefused)
 		require.Equal(t, time.Second, s.refusedFor())
 	})

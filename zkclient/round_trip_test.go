@@ -4,11 +4,11 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/pkg/sleep"
 	"baton/zkclient"
@@ -40,7 +40,7 @@ func TestSlowLink(t *testing.T) {
 
 		for _, latency := range []time.Duration{time.Millisecond, roundTrip / 2} {
 			network.SetLink(ip, ip, memnet.Link{Latency: latency})
-			batontest.AdvanceClock(2 * c.State().SessionTimeout)
+			synctest.Sleep(2 * c.State().SessionTimeout)
 			require.Equal(t, 2*latency, c.RoundTrip())
 		}
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/store/vfs"
 )
 
@@ -26,8 +25,7 @@ func TestControlFileIsReadAfterASignalAndPeriodically(t *testing.T) {
 		require.True(t, d.full.Load())
 
 		require.NoError(t, os.Remove(file))
-		batontest.AdvanceClock(pollInterval)
-		synctest.Wait()
+		synctest.Sleep(pollInterval)
 		require.False(t, d.full.Load())
 	})
 }

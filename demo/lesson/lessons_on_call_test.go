@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
@@ -149,7 +148,7 @@ func playOnCallWithExitedNode(t *testing.T) {
 		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}},
 	}}
 	s := lesson.NewSession(l, w, true)
-	for ; !s.Finished(); batontest.AdvanceClock(time.Second) {
+	for ; !s.Finished(); synctest.Sleep(time.Second) {
 		w.did, w.facts.At = nil, time.Now()
 		s.Poll(t.Context())
 		switch action := strings.Join(w.did, ""); {

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
@@ -105,7 +104,7 @@ func (s *stage) elect(leader string) {
 func (s *stage) pass(d time.Duration) {
 	const interval = 100 * time.Millisecond
 	for range d / interval {
-		batontest.AdvanceClock(interval)
+		synctest.Sleep(interval)
 		if !s.stalled {
 			s.Messages.Confirmed += 10
 		}

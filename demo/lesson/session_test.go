@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
 )
@@ -319,7 +318,7 @@ func TestSuspensionRestartsTheStepTimeout(t *testing.T) {
 		w := &fakeEnvironment{facts: lesson.State{Leader: "n1"}}
 		s := lesson.NewSession(twoStepLesson(), w, true)
 		pollAfter := func(d time.Duration) {
-			batontest.AdvanceClock(d)
+			synctest.Sleep(d)
 			w.facts.At = time.Now()
 			s.Poll(t.Context())
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/demo/fault"
 	"baton/demo/history"
 )
@@ -25,7 +24,7 @@ func TestRecorderEndsFullDisksAtTheFirstHealOfAllNodes(t *testing.T) {
 			{Name: "fill-disk", Node: "n2"},
 		} {
 			r.addFault(f)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		want := []history.Period{
 			{Began: 0, Ended: 2*time.Second + freeSpaceDelay},

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/demo/cluster"
 	"baton/demo/fault"
@@ -114,7 +114,7 @@ func (c *virtualCluster) close() {
 	c.stopZooKeeper()
 	c.clients.Kill()
 	c.processes.Wait()
-	batontest.AdvanceClock(time.Minute) // goleveldb has a goroutine that ends some time after Close
+	synctest.Sleep(time.Minute) // goleveldb has a goroutine that ends some time after Close
 	if c.t.Failed() {
 		c.t.Logf("schedule:\n%s\nlogs:\n%s", &c.schedule, &c.log)
 	}
@@ -372,14 +372,14 @@ func (c *virtualCluster) checkCommits() {
 // runUntil observes the cluster until the given time.
 func (c *virtualCluster) runUntil(end time.Time) {
 	for time.Now().Before(end) {
-		batontest.AdvanceClock(min(virtualObserveEvery, time.Until(end)))
+		synctest.Sleep(min(virtualObserveEvery, time.Until(end)))
 		c.observe()
 	}
 }
 
 // waitRepaired waits until the cluster is healthy and no node has an unrepaired storage fault.
 func (c *virtualCluster) waitRepaired() {
-	for began := time.Now(); ; batontest.AdvanceClock(virtualObserveEvery) {
+	for began := time.Now(); ; synctest.Sleep(virtualObserveEvery) {
 		health := c.observe()
 		if health.OK && len(c.budget.damaged) == 0 {
 			c.logf("the cluster is healthy")

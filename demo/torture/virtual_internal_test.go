@@ -67,7 +67,7 @@ func TestFailoverWithSlowZooKeeper(t *testing.T) {
 			deadline := time.Now().Add(c.promisedTime())
 			for !strings.Contains(c.observe().Problem, "ZooKeeper is slow") {
 				require.Less(t, time.Now(), deadline, "the status does not name the slow ZooKeeper")
-				batontest.AdvanceClock(virtualObserveEvery)
+				synctest.Sleep(virtualObserveEvery)
 			}
 			c.waitService(time.Until(deadline))
 		})

@@ -38,11 +38,11 @@ func TestOutagesAgreeWithAClient(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			c := startVirtualCluster(t, rng, []int{3, 3, 3, 5}[rng.IntN(4)])
 			stopProbe := c.startProbe()
-			batontest.AdvanceClock(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			for range 5 {
 				for range 1 + rng.IntN(2) {
 					c.injectRandomFault()
-					batontest.AdvanceClock(time.Duration(rng.IntN(6000)) * time.Millisecond)
+					synctest.Sleep(time.Duration(rng.IntN(6000)) * time.Millisecond)
 				}
 				c.removeFaults()
 				c.waitServing()
@@ -57,19 +57,19 @@ func TestOutagesAgreeWithAClient(t *testing.T) {
 func TestOutagesOfAnIdleCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtualCluster(t, rand.New(rand.NewPCG(1, 1)), 3)
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		require.Empty(t, c.readOutages(), "neither the first election nor idleness is an outage")
 
 		leader := c.observe().Leader
 		c.inject(fault.Fault{Name: "kill-follower"})
 		c.inject(fault.Fault{Name: "kill-follower"})
-		batontest.AdvanceClock(8 * time.Second)
+		synctest.Sleep(8 * time.Second)
 		c.removeFaults()
 		c.waitServing()
 		c.inject(fault.Fault{Name: "transfer"})
 		c.waitServing()
 		c.inject(fault.Fault{Name: "blackout"})
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		c.removeFaults()
 		c.waitServing()
 
@@ -107,7 +107,7 @@ func (c *virtualCluster) waitServing() {
 		return state != adminapi.StateServing && state != adminapi.StateInSync
 	}
 	deadline := time.Now().Add(recoveryTimeout)
-	for since := time.Now(); time.Since(since) < 3*time.Second; batontest.AdvanceClock(virtualObserveEvery) {
+	for since := time.Now(); time.Since(since) < 3*time.Second; synctest.Sleep(virtualObserveEvery) {
 		require.Less(c.t, time.Now(), deadline, "the cluster does not serve")
 		if slices.ContainsFunc(c.nodes, isUnready) {
 			since = time.Now()

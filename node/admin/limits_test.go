@@ -116,7 +116,7 @@ func TestUnfinishedRequestsTimeOut(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				l := startUnbuffered(t, noQueues)
 				l.send(t, text)
-				batontest.AdvanceClock(70 * time.Second)
+				synctest.Sleep(70 * time.Second)
 				require.Zero(t, l.open.Load())
 			})
 		})
@@ -179,7 +179,7 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 		l := startUnbuffered(t, queuesOfSize(50))
 		for range 4 {
 			l.send(t, listQueues)
-			batontest.AdvanceClock(time.Millisecond) // the oldest response is evicted
+			synctest.Sleep(time.Millisecond) // the oldest response is evicted
 		}
 		require.EqualValues(t, 2, l.open.Load(), "two responses fit")
 	})

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 )
 
@@ -45,12 +44,12 @@ func TestRejectedPollerBacksOffAndRecovers(t *testing.T) {
 			_, err := client.Status(t.Context())
 			require.ErrorIs(t, err, adminapi.ErrDenied)
 			require.ErrorContains(t, err, "wrong password")
-			batontest.AdvanceClock(250 * time.Millisecond)
+			synctest.Sleep(250 * time.Millisecond)
 		}
 		require.Less(t, node.requests, 10, "requests in one minute")
 
 		node.status = http.StatusOK
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		_, err := client.Status(t.Context())
 		require.NoError(t, err)
 	})

@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/auth"
 )
 
@@ -145,7 +144,7 @@ func TestFailedLoginsAreThrottled(t *testing.T) {
 		require.ErrorIs(t, err, auth.ErrBusy)
 		all.Wait()
 		require.Equal(t, 20*time.Second, time.Since(begin))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		begin = time.Now()
 		for range 50 {
 			try("10.0.0.1", "wrong")

@@ -88,7 +88,7 @@ func TestFailedLoginsDoNotDelayOtherUsers(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g := newSlowAuthenticator(t, hashTime)
 					repeatLogins(t, g, c.credentials)
-					batontest.AdvanceClock(after)
+					synctest.Sleep(after)
 					took, err := timeLogin(t.Context(), g, "billing", passwordOf("billing"))
 					require.NoError(t, err)
 					require.LessOrEqual(t, took, 2*hashTime, "the login waits for at most one other hash")
@@ -105,7 +105,7 @@ func TestOutdatedPasswordDoesNotBlockCurrentPassword(t *testing.T) {
 		repeatLogins(t, g, func(int, int) auth.Credentials {
 			return auth.Credentials{Login: "shop", Passcode: "outdated", Address: proxyAddress}
 		})
-		batontest.AdvanceClock(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		var updated sync.WaitGroup
 		begin := time.Now()
 		for range 50 {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -40,7 +39,7 @@ func purge(t *testing.T, b *broker.Broker, queue string) {
 func (c *consumer) fillStore(t *testing.T, bytes int) {
 	t.Helper()
 	c.send(t, "filler", strings.Repeat("x", bytes))
-	batontest.AdvanceClock(time.Second)
+	synctest.Sleep(time.Second)
 }
 
 // Every kind of recurrence stops at the store limit.
@@ -57,7 +56,7 @@ func TestRecurringMessageStopsAtTheStoreLimit(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t, storeLimit(limit))
 				attach(t, b).scheduleMessage(t, "q", strings.Repeat("x", size), plan)
-				batontest.AdvanceClock(40 * time.Minute)
+				synctest.Sleep(40 * time.Minute)
 				stored := log.Depth("q") + log.Depth(destination.Schedule)
 				require.InDelta(t, limit/size, stored, 3)
 				require.Contains(t, listSchedules(t, b)[0].Waiting, "the store is full")
@@ -73,7 +72,7 @@ func TestSkippedOccurrencesDoNotUseUpTheRepeatCount(t *testing.T) {
 		b := log.Broker(t, withRules(t, "{match: /queue/q, limits: {messages: 2}}"))
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "tick", deliverytime.Plan{Period: 1000, Repeat: 4})
-		batontest.AdvanceClock(62500 * time.Millisecond)
+		synctest.Sleep(62500 * time.Millisecond)
 		require.Equal(t, 2, log.Depth("q"))
 		waiting := listSchedules(t, b)[0]
 		require.Contains(t, waiting.Waiting, `queue "q" is full`)
@@ -84,7 +83,7 @@ func TestSkippedOccurrencesDoNotUseUpTheRepeatCount(t *testing.T) {
 		resumed := listSchedules(t, b)[0]
 		require.Empty(t, resumed.Waiting)
 		require.Equal(t, waiting.Skipped, resumed.Skipped)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Len(t, c.drain(t), 2)
 		require.Empty(t, listSchedules(t, b))
 	})
@@ -102,17 +101,17 @@ func TestDelayedMessagesWaitForAFullQueue(t *testing.T) {
 			p.scheduleMessage(t, "full", fmt.Sprint(i), deliverytime.Plan{Delay: int64(1000 + i/10)})
 		}
 		p.scheduleMessage(t, "other", "x", deliverytime.Plan{Delay: 2000})
-		batontest.AdvanceClock(2001 * time.Millisecond)
+		synctest.Sleep(2001 * time.Millisecond)
 		require.Equal(t, map[string]uint64{"full": 3, "other": 1}, depths(b))
 		b.Close()
 
 		b = log.Broker(t, rules)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 3, log.Depth("full"))
 		c := attach(t, b)
 		c.subscribe(t, "full", broker.Individual, 1)
 		require.Equal(t, sequence(messages), c.drain(t))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Empty(t, b.Admin().Workload().Waiting)
 	})
 }
@@ -126,7 +125,7 @@ func TestDelayedMessagesLeaveAFullStore(t *testing.T) {
 			m := record.Message{Priority: 4, Body: make([]byte, 6000)}
 			require.NoError(t, c.sess.Schedules.Send(destinations(t, to), m, deliverytime.Plan{Delay: 5000}, "", ""))
 			require.NoError(t, c.sess.Flush())
-			batontest.AdvanceClock(6 * time.Second)
+			synctest.Sleep(6 * time.Second)
 			require.Equal(t, 1, log.Depth("a"), to)
 		})
 	}
@@ -142,7 +141,7 @@ func rejectSharedCopy(t *testing.T) (*brokertest.Log, *broker.Broker, *consumer)
 	c.fillStore(t, 10_000)
 	c.subscribe(t, "a", broker.Individual, 1)
 	c.rejectNext(t)
-	batontest.AdvanceClock(time.Minute)
+	synctest.Sleep(time.Minute)
 	require.Equal(t, 1, storedBodies(log))
 	require.Equal(t, 1, row(b, "a").WaitingDeadLetters)
 	return log, b, c
@@ -162,7 +161,7 @@ func TestSharedDeadLetterWaitsInAFullStore(t *testing.T) {
 			c.drain(t)
 			purge(t, b, "a")
 			purge(t, b, "filler")
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(t, map[string]uint64{"b": 1}, depths(b))
 			require.Zero(t, row(b, "a").WaitingDeadLetters)
 			require.Equal(t, 1, storedBodies(log))
@@ -173,7 +172,7 @@ func TestSharedDeadLetterWaitsInAFullStore(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log, b, _ := rejectSharedCopy(t)
 				purge(t, b, queue)
-				batontest.AdvanceClock(3 * time.Second)
+				synctest.Sleep(3 * time.Second)
 				require.Equal(t, 1, log.Depth("DLQ"))
 				require.Zero(t, row(b, "a").WaitingDeadLetters)
 			})
@@ -191,11 +190,11 @@ func TestExpiredCopyWaitsInAFullStore(t *testing.T) {
 		require.NoError(t, c.sess.Send(destinations(t, "/queue/a,/queue/b"), m, "", ""))
 		c.fillStore(t, 10_000)
 		c.subscribe(t, "b", broker.Individual, 1) // an unacknowledged message does not expire
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		require.Equal(t, 1, storedBodies(log))
 		require.Equal(t, 1, row(b, "a").WaitingDeadLetters)
 		c.ackNext(t)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, map[string]uint64{"DLQ": 1, "filler": 1}, depths(b))
 	})
 }
@@ -224,14 +223,14 @@ func TestRecurringMessagesLeaveAFullStore(t *testing.T) {
 		b := log.Broker(t, storeLimit(5000))
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", strings.Repeat("x", 5000), deliverytime.Plan{Delay: 1000, Period: 1000, Repeat: 2})
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 1, log.Depth("q"), "only one occurrence exceeds the limit")
 
 		c.subscribe(t, "q", broker.Individual, 10)
 		received := 0
 		for range 10 {
 			received += len(c.drain(t))
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		require.Equal(t, 3, received)
 		require.Empty(t, listSchedules(t, b))
@@ -245,12 +244,12 @@ func TestDelayedMessageWaitsAtTheQueueLimit(t *testing.T) {
 		c := attach(t, b)
 		c.send(t, "first", "x")
 		c.scheduleMessage(t, "second", "y", deliverytime.Plan{Delay: 1000})
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Contains(t, listSchedules(t, b)[0].Waiting, "queues")
 
 		purge(t, b, "first")
 		require.NoError(t, b.Admin().DeleteQueue(t.Context(), "first"))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, map[string]uint64{"second": 1}, depths(b))
 	})
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -461,7 +460,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 			}
 			require.Equal(t, x.left, left, "%+v", x.pick)
 		}
-		batontest.AdvanceClock(400 * time.Second)
+		synctest.Sleep(400 * time.Second)
 		require.Zero(t, log.Depth("q")+log.Depth("r"))
 		b.Close()
 	})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -24,8 +23,7 @@ func TestWorkloadReportsStalledConsumer(t *testing.T) {
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		c.publish(t, "q", 1, 20)
 		stalledAfter := func(d time.Duration) bool {
-			batontest.AdvanceClock(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			return len(b.Admin().Workload().Stalled) > 0
 		}
 		ack := func() {

@@ -251,7 +251,7 @@ func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 10)
 		attach(t, b).useQueue(t, "q")
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 		require.Empty(t, queueNames(b))
 	})
@@ -274,11 +274,11 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 
 		closeProducer := b.AddProducer(q)
 		c.useQueue(t, "q")
-		batontest.AdvanceClock(time.Hour + 30*time.Second)
+		synctest.Sleep(time.Hour + 30*time.Second)
 		closeProducer()
-		batontest.AdvanceClock(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t), "the inactive timeout starts when the producer closes")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 
 		defer b.AddProducer(q)()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -90,7 +89,7 @@ func TestMemoryNeverStopsBatchConsumers(t *testing.T) {
 				}
 
 				for range 200 {
-					batontest.AdvanceClock(time.Second / 4)
+					synctest.Sleep(time.Second / 4)
 					require.LessOrEqual(t, b.Stats().BatchReserve, b.Limits().BatchReserve+32<<10)
 					for _, x := range all {
 						x.process(t)

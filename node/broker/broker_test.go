@@ -305,11 +305,11 @@ func TestSnapshot(t *testing.T) { synctest.Test(t, testSnapshot) }
 func testSnapshot(t *testing.T) {
 	log := brokertest.NewLog()
 	attach(t, log.Broker(t)).publish(t, "old", 1, 3)
-	batontest.AdvanceClock(3 * time.Second)
+	synctest.Sleep(3 * time.Second)
 	b := log.Broker(t)
 	c := attach(t, b)
 	c.publish(t, "new", 1, 4)
-	batontest.AdvanceClock(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	sub := c.subscribe(t, "new", broker.Individual, 2)
 	d := c.next(t, 2)
 	c.subscribe(t, "empty", broker.Individual, 2)

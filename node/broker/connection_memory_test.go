@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -41,7 +40,7 @@ func TestPrefetchPausesNearTheConnectionMemory(t *testing.T) {
 		require.Less(t, b.Stats().Delivered, uint64(messages))
 
 		require.NoError(t, greedy.sess.Close(false))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.EqualValues(t, messages, b.Stats().Delivered)
 
 		c.sess.Unsubscribe(sub)

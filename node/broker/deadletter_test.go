@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -103,9 +102,9 @@ func TestDeadLetterExpiry(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withRules(t, c.rules...))
 			attach(t, b).publishFor(t, "q", "late", time.Minute, false)
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Equal(t, map[string]uint64{c.first: 1}, depths(b), name)
-			batontest.AdvanceClock(3 * time.Hour)
+			synctest.Sleep(3 * time.Hour)
 			require.Equal(t, c.remain, depths(b), name)
 		})
 	}
@@ -122,9 +121,9 @@ func TestDeadLettersExpireInSharedQueue(t *testing.T) {
 			c.subscribe(t, queue, broker.Individual, 1)
 			c.rejectNext(t)
 		}
-		batontest.AdvanceClock(59 * time.Minute)
+		synctest.Sleep(59 * time.Minute)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 3}, depths(b))
-		batontest.AdvanceClock(3 * time.Minute)
+		synctest.Sleep(3 * time.Minute)
 		require.Empty(t, depths(b))
 	})
 }
@@ -133,10 +132,10 @@ func TestRetryRemovesDeadLetterExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
 		attach(t, b).publishFor(t, "q", "late", time.Minute, false)
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		_, err := b.Admin().Move(t.Context(), "DLQ.q", "", nil, nil)
 		require.NoError(t, err)
-		batontest.AdvanceClock(3 * time.Hour)
+		synctest.Sleep(3 * time.Hour)
 		require.Equal(t, map[string]uint64{"q": 1}, depths(b))
 	})
 }
@@ -145,7 +144,7 @@ func TestOverlongDeadLetterQueueNameKeepsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}"}}`))
 		attach(t, b).publishFor(t, strings.Repeat("q", destination.NameMax), "late", time.Minute, false)
-		batontest.AdvanceClock(3 * time.Hour)
+		synctest.Sleep(3 * time.Hour)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -62,10 +61,10 @@ func TestDeclaredSubscriptionIsRetried(t *testing.T) {
 		b := log.Broker(t, withDeclared(t, groupQueue))
 		log.FailProposals(broker.ErrDiskFull)
 		b.SubscribeDeclared(t.Context())
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Empty(t, b.Admin().DurableSubscriptions())
 		log.FailProposals(nil)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Len(t, b.Admin().DurableSubscriptions(), 1)
 	})
 }

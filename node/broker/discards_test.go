@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -32,7 +31,7 @@ func TestDiscardedSendsAreCountedForAnHour(t *testing.T) {
 					require.NoError(f, script.sess.Close(false))
 				}
 				requireDiscarded(t, f.b, 3, false)
-				batontest.AdvanceClock(time.Hour)
+				synctest.Sleep(time.Hour)
 				requireDiscarded(t, f.b, 0, false)
 			}, noWaitingMemory)
 		})
@@ -60,7 +59,7 @@ func TestRefusalWithAReceiptIsNotCountedAsDiscarded(t *testing.T) {
 		p.send(t, "q", "fills the queue")
 		p.send(t, "q", "has a receipt")
 		p.sendMany(queueNamed("q"), 2, 10)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		requireDiscarded(t, b, 2, false)
 	})
 }
@@ -68,12 +67,12 @@ func TestRefusalWithAReceiptIsNotCountedAsDiscarded(t *testing.T) {
 func TestNewLeaderCountsTheSendsThatWaited(t *testing.T) {
 	forEachFullLimit(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
 		attach(t, b).sendMany(queueNamed("q"), 7, 10)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		for range 3 { // each later leader has the same count
 			b.Close()
 			b = log.Broker(t)
 			requireDiscarded(t, b, 7, true)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 	})
 }
@@ -81,7 +80,7 @@ func TestNewLeaderCountsTheSendsThatWaited(t *testing.T) {
 func TestNewLeaderDoesNotCountStoredSends(t *testing.T) {
 	forEachFullLimit(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
 		attach(t, b).sendMany(queueNamed("q"), 2, 10)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		purge(t, b, "q")
 		synctest.Wait()
 		b.Close()
@@ -116,7 +115,7 @@ func TestNewLeaderKnowsThatSomeWaitingSendsWereStored(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 3, Wait: policy.Unlimited}))
 		attach(t, b).sendMany(queueNamed("q"), 10, 10)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		purge(t, b, "q")
 		synctest.Wait()
 		stored := row(b, "q").Enqueued
@@ -132,14 +131,14 @@ func TestNewLeaderCountsTheSendsThatWaitedAtALogWithOnlyItsReserve(t *testing.T)
 		script := attach(f, f.b)
 		for range 100 {
 			script.sendMany(queueNamed("q"), 1, 10)
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 		}
 		require.Len(f, f.log.Raw()[before:], 6, "each note uses the reserve, so the count must double between two")
 		for range 3 { // each later leader has the same count
 			f.b.Close()
 			f.b = f.log.Broker(f.T)
 			requireDiscarded(f.T, f.b, 63, true)
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 		}
 		require.Len(f, f.log.Raw()[before:], 6, "a leader change uses no reserve")
 	})
@@ -150,12 +149,12 @@ func TestNoteInTheReserveEndsWhenTheDiskHasSpace(t *testing.T) {
 		f.log.AcceptOnlyUrgent(true)
 		before := len(f.log.Notes())
 		attach(f, f.b).sendMany(queueNamed("q"), 2, 10)
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		require.Len(f, f.log.Notes(), before+1)
 
 		f.log.AcceptOnlyUrgent(false)
 		f.free()
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		require.Len(f, f.log.Notes(), before)
 		f.b.Close()
 		requireDiscarded(f.T, f.log.Broker(f.T), 0, false)

@@ -67,11 +67,11 @@ func TestSendsThatHoldUpAnAckWaitInTheirWindow(t *testing.T) {
 		app.ackOne(t, "in", func() {
 			app.sendInWindow(t, "1", 1000)
 			app.sendInWindow(t, "2", 1000)
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Equal(t, 3, log.Depth("q"), "sends that hold up nothing must wait")
 		})
 		require.Equal(t, map[string]uint64{"q": 5}, depths(b))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.NotContains(t, app.outcomes(), "1")
 		require.Positive(t, b.Stats().WaitingBytes)
 
@@ -104,7 +104,7 @@ func TestWorkerWithAWindowTakesTurns(t *testing.T) {
 		}
 		sub := worker.subscribe(t, "in", broker.Individual, inputs)
 		worker.forwardInWindow(t, sub, worker.next(t, inputs), "q")
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.LessOrEqual(t, log.Depth("q"), 4)
 
 		other := attach(t, b)
@@ -130,7 +130,7 @@ func TestWorkerWithAWindowOutwaitsTheTimeLimit(t *testing.T) {
 		worker := attach(t, b)
 		sub := worker.subscribe(t, "in", broker.Individual, 5)
 		worker.forwardInWindow(t, sub, worker.next(t, 5), "q")
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Empty(t, worker.evictions())
 		require.EqualValues(t, 3, b.Stats().WaitingSends)
 	})
@@ -221,7 +221,7 @@ func TestFullQueueWithholdsOnlyItsOwnReceipts(t *testing.T) {
 		app.sendInWindow(t, "job", 1000)
 		app.sess.JMS.SetSource(consumerSession, false)
 		require.NoError(t, app.sess.Send(queueNamed("results"), jobMessage("result", 1), "", "result"))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		purge(t, b, "results")
 		synctest.Wait()
 		require.Equal(t, map[string]error{"result": nil}, withoutEmptyReceipt(app.outcomes()))
@@ -239,9 +239,9 @@ func TestSendsThatBlockTheirOwnAcksCloseTheConnection(t *testing.T) {
 		app.ackOne(t, "q", func() {
 			app.sendMany(queueNamed("q"), 5, 1000)
 		})
-		batontest.AdvanceClock(29 * time.Second)
+		synctest.Sleep(29 * time.Second)
 		require.Empty(t, app.evictions())
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Contains(t, fmt.Sprint(app.evictions()), "its acknowledgements wait behind its own sends")
 		require.NoError(t, app.sess.Close(true))
 
@@ -275,7 +275,7 @@ func TestConnectionWithUnreadSendsKeepsWaiting(t *testing.T) {
 				read.Add(1)
 			}
 		}()
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Less(t, int(read.Load()), sends)
 		require.Empty(t, app.evictions())
 
@@ -292,7 +292,7 @@ func TestWorkerBehindASlowStageKeepsWaiting(t *testing.T) {
 	forEachFullLimit(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
 		worker := attach(t, b)
 		worker.ackOne(t, "in", func() { worker.sendMany(queueNamed("q"), 1, 1000) })
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Empty(t, worker.evictions())
 		require.Equal(t, map[string]uint64{"q": 3, "in": 1}, depths(b))
 		purge(t, b, "q")

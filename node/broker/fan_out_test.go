@@ -68,7 +68,7 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 			}
 			require.NoError(t, c.sess.Schedules.Send(destinations(t, "/topic/orders.later"), m, deliverytime.Plan{Delay: 1000}, "", ""))
 			require.NoError(t, c.sess.Drain())
-			batontest.AdvanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			total += 3 * (1 - leader)
 			require.Equal(t, total, storedCopies(log))
 			require.EqualValues(t, len(copies)+1, log.DedupIDs(), "each send uses one ID")
@@ -282,7 +282,7 @@ func TestDeadLettersOfWideFanOutShareOneBody(t *testing.T) {
 					require.NoError(t, c.sess.Send(destinations(t, "/topic/t"), m, "", ""))
 				}
 				require.NoError(t, c.sess.Finish())
-				batontest.AdvanceClock(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				require.Equal(t, x.subscriptions*x.messages, log.Depth("DLQ"))
 				require.Equal(t, 2*x.messages, storedBodies(log))
 			})
@@ -355,7 +355,7 @@ func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
 		}
 		require.NoError(t, c.sess.Send(to, record.Message{Priority: 4}, "", ""))
 		require.NoError(t, c.sess.Drain())
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		for i := range groups {
 			c.subscribe(t, fmt.Sprint(i), broker.Individual, 1)
 			require.Empty(t, c.next(t, 1)[0].Message.Body, "delivery does not wait for the scan")
@@ -385,9 +385,9 @@ func TestCopiesRejectedInQuickSuccessionShareBodies(t *testing.T) {
 		for _, name := range to {
 			sub := c.subscribe(t, name, broker.Individual, 1)
 			require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
-			batontest.AdvanceClock(5 * time.Millisecond)
+			synctest.Sleep(5 * time.Millisecond)
 		}
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, queues, log.Depth("DLQ"))
 		require.LessOrEqual(t, storedBodies(log), 4)
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -262,20 +261,20 @@ func TestFullStore(t *testing.T) {
 		p, c := attach(t, b), attach(t, b)
 		p.send(t, "a", strings.Repeat("x", 3000))
 		p.send(t, "b", strings.Repeat("x", 3000))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		to, err := destination.Append(nil, "/topic/t")
 		require.NoError(t, err)
 		require.NoError(t, p.sess.Send(to, record.Message{}, "", "published"))
 		require.NoError(t, p.sess.Flush())
 		require.Contains(t, p.outcomes(), "published", "what is not stored needs no room")
 		p.send(t, "b", "waits")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, 1, log.Depth("b"))
 		require.Contains(t, b.Stats().StoreFull, "limit 5000")
 		sub := c.subscribe(t, "a", broker.Individual, 1)
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, 2, log.Depth("b"))
 		require.Empty(t, b.Stats().StoreFull)
 		b.Close()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -54,8 +53,7 @@ func TestQueuesShareTheLimitOnIdleGroups(t *testing.T) {
 		c.useGroups(t, queueNamed("a"), 100)
 		c.useGroups(t, queueNamed("b"), 100)
 		require.EqualValues(t, 30+15+10, broker.IdleGroups(b), "each queue has received its share")
-		batontest.AdvanceClock(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		require.EqualValues(t, 30, broker.IdleGroups(b), "the queues without traffic have returned their excess")
 
 		require.NoError(t, c.sess.Close(false))

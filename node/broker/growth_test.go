@@ -43,10 +43,10 @@ func TestMassExpiryDoesNotDelayScheduledMessages(t *testing.T) {
 			c.publishFor(t, "expiring", "", time.Second, false)
 		}
 		c.scheduleMessage(t, "q", "on time", deliverytime.Plan{Delay: 1010})
-		batontest.AdvanceClock(1020 * time.Millisecond)
+		synctest.Sleep(1020 * time.Millisecond)
 		require.Equal(t, 1, log.Depth("q"))
 		require.Positive(t, log.Depth("expiring"))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, 600, log.Depth("DLQ"))
 	})
 }
@@ -101,8 +101,7 @@ func TestExpiryChecksTheIndexOncePerBatch(t *testing.T) {
 
 		ix.scans.Store(0)
 		now.Store(start.Add(time.Hour).UnixMilli())
-		batontest.AdvanceClock(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.Less(t, ix.scans.Load(), int32(10))
 		require.Equal(t, messages, log.Depth("DLQ"))
 		c.subscribe(t, "DLQ", broker.Individual, messages)
@@ -134,10 +133,9 @@ func TestShortDeadlinesDoNotRescanLaterOnes(t *testing.T) {
 		for i := range 100 {
 			c.scheduleMessage(t, "q", "", deliverytime.Plan{Delay: 5})
 			c.publishFor(t, "expiring", "", 5*time.Millisecond, false)
-			batontest.AdvanceClock(5 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(5 * time.Millisecond)
 			require.Equal(t, []int{i + 1, i + 1}, []int{log.Depth("q"), log.Depth("DLQ")})
-			batontest.AdvanceClock(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 		}
 		require.LessOrEqual(t, counter.searches.Load(), int32(2), "one search per scan at the start")
 	})

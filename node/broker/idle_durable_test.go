@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -54,8 +53,7 @@ func (x *offlineTest) connect() *consumer {
 
 func (x *offlineTest) requireSubscriptionsAfter(d time.Duration, n int) {
 	x.Helper()
-	batontest.AdvanceClock(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	require.Len(x, x.b.Admin().DurableSubscriptions(), n)
 }
 
@@ -149,7 +147,7 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 				Durable: topic,
 			}))
 		}
-		batontest.AdvanceClock(2 * time.Hour)
+		synctest.Sleep(2 * time.Hour)
 		left := b.Admin().DurableSubscriptions()
 		require.Len(t, left, 1)
 		require.Equal(t, "t.>", left[0].Name)

@@ -59,19 +59,19 @@ func TestInactiveGroupsAreRemovedInActiveMQMode(t *testing.T) {
 		c.post(t, "/topic/VirtualTopic.backlog", "x", "")
 		c.listen(t, broker.SubscribeOptions{From: pattern("*.wildcard.>"), Prefetch: 1})
 		sub := c.subscribe(t, group("connected"), broker.Individual, 1)
-		batontest.AdvanceClock(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		require.Len(t, groups(), 6)
-		batontest.AdvanceClock(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		require.Equal(t, []string{"backlog", "connected", "declared", "wildcard"}, groups())
 
-		batontest.AdvanceClock(50 * time.Second)
+		synctest.Sleep(50 * time.Second)
 		c.sess.Unsubscribe(sub)
-		batontest.AdvanceClock(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		require.Contains(t, groups(), "connected", "the timeout starts when the last consumer leaves")
 
 		b.Close()
 		b = log.Broker(t, rules, declared)
-		batontest.AdvanceClock(62 * time.Second)
+		synctest.Sleep(62 * time.Second)
 		require.Equal(t, []string{"backlog", "declared"}, groups())
 		attach(t, b).post(t, "/topic/VirtualTopic.used", "x", "")
 		require.Equal(t, map[string]uint64{group("backlog"): 1}, depths(b))
@@ -96,11 +96,11 @@ func TestOnlyInactiveQueuesAreRemoved(t *testing.T) {
 		xa.prepare(t, "tx", "prepared")
 		require.NoError(t, xa.sess.Close(false))
 
-		batontest.AdvanceClock(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		require.Contains(t, queueNames(b), "idle")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, kept, queueNames(b))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, kept, queueNames(b))
 		c.post(t, "/topic/VirtualTopic.x", "collected", "")
 		require.Equal(t, 1, log.Depth(groupQueue))
@@ -127,10 +127,10 @@ func TestUseAndFailoverRestartInactiveTimeout(t *testing.T) {
 			},
 		} {
 			use()
-			batontest.AdvanceClock(59 * time.Second)
+			synctest.Sleep(59 * time.Second)
 			require.Len(t, log.Queues(), 1)
 		}
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Empty(t, log.Queues())
 	})
 }
@@ -146,9 +146,9 @@ func TestAbandonedQueuesAreFreed(t *testing.T) {
 			require.NoError(t, c.sess.Send(queueNamed(fmt.Sprint("session-", i)), m, "", ""))
 		}
 		require.NoError(t, c.sess.Flush())
-		batontest.AdvanceClock(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		require.Len(t, log.Queues(), queues)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Empty(t, log.Queues())
 		require.Zero(t, broker.LoadedQueues(b))
 	})
@@ -171,13 +171,13 @@ func TestRemovalKeepsPendingSends(t *testing.T) {
 		c.send(t, "in", "prepared")
 		c.prepare(t, "xa", "in")
 
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		require.NotContains(t, queueNames(b), "out")
 		require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, DedupID: "once"}, "", ""))
 		require.NoError(t, c.sess.Commit("open", ""))
 		require.NoError(t, c.sess.Drain())
 		require.NoError(t, b.Admin().DecidePrepared(t.Context(), "xa", true))
-		batontest.AdvanceClock(2 * time.Hour)
+		synctest.Sleep(2 * time.Hour)
 		c.subscribe(t, "out", broker.Individual, 1)
 		require.Equal(t, []string{"open", "prepared", "scheduled"}, c.drain(t))
 	})
@@ -193,7 +193,7 @@ func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
 		log.Hold()
 		joining := attach(t, b)
 		go joining.sess.Subscribe(broker.SubscribeOptions{From: queueNamed(groupQueue)})
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		require.Equal(t, 2, log.Waiting(), "the subscription and the removal")
 		log.Release()
 		synctest.Wait()
@@ -229,7 +229,7 @@ func TestSendsRaceWithRemoval(t *testing.T) {
 			}
 		}
 		log.Release()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Empty(t, log.Queues())
 		require.Zero(t, broker.LoadedQueues(b))
 		deletions := 0

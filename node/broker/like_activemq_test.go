@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/failure"
@@ -33,7 +32,7 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			send(t, c, record.Message{Body: []byte("rejected")})
 			send(t, c, record.Message{Body: []byte("expired"), Deadline: time.Now().Add(time.Second).UnixMilli()})
 			send(t, c, record.Message{Body: []byte("non-persistent"), NonPersistent: true})
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			c.rejectNext(t)
 			c.rejectNext(t)
 			require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 2}, depths(b))
@@ -57,12 +56,12 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			c.subscribeTo(t, replies, 1)
 			send(t, c, record.Message{Body: []byte(strings.Repeat("x", 5000))})
 			c.rejectNext(t)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(t, map[string]uint64{"filler": 1}, depths(b))
 			require.Greater(t, b.Stats().MemoryBytes, int64(5000))
 
 			purge(t, b, "filler")
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
 			require.Zero(t, b.Stats().MemoryBytes)
 		})
@@ -73,7 +72,7 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			c := attach(t, b)
 			c.subscribeTo(t, replies, 1)
 			send(t, c, record.Message{Deadline: time.Now().Add(-time.Second).UnixMilli()})
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Empty(t, depths(b))
 		})
 	})
@@ -119,7 +118,7 @@ func TestDurableSubscriptionWithGeneratedClientID(t *testing.T) {
 			subscribe(t, c)
 			c.next(t, 1)
 			require.NoError(t, c.sess.Close(false))
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Empty(t, b.Admin().DurableSubscriptions())
 		})
 	})
@@ -128,7 +127,7 @@ func TestDurableSubscriptionWithGeneratedClientID(t *testing.T) {
 			log, b, _ := start(t)
 			b.Close()
 			b = log.Broker(t)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Empty(t, b.Admin().DurableSubscriptions())
 		})
 	})

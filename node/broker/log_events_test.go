@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -36,8 +35,7 @@ func (w *warningLog) configure(c *broker.Config) {
 
 // after advances the time by d and returns the new warnings, without time and level.
 func (w *warningLog) after(d time.Duration) (lines []string) {
-	batontest.AdvanceClock(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range regexp.MustCompile(`level=WARN msg=(.*)`).FindAllStringSubmatch(w.text.String(), -1) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/selector"
@@ -119,11 +118,11 @@ func TestIdleMarkIsExactAcrossLeaders(t *testing.T) {
 	runMarked(t, func(t *testing.T, m *markedCluster) {
 		m.fill("q", 100)
 		m.receive("q", 5)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		require.Equal(t, map[string]string{"": "1", "q": "5"}, m.markNotes())
 		m.failOver()
 		m.receive("q", 2)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		m.failOver()
 		m.failOver()
 		require.Equal(t, 5, countMarked(t, m.receive("q", 100)))
@@ -146,9 +145,9 @@ func TestDeliveryWaitsForItsMark(t *testing.T) {
 
 		require.True(t, m.log.Commit(1), "the send")
 		require.True(t, m.log.Fail(1, broker.ErrNoQuorum), "the mark")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.True(t, m.log.Fail(1, broker.ErrBusy), "the mark again")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Zero(t, lost.count()+c.count())
 
 		m.log.Release()
@@ -165,7 +164,7 @@ func TestLowerMarkBindsBeforeItsCommit(t *testing.T) {
 		m.fill("q", 10)
 		m.receive("q", 1)
 		m.log.Hold()
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		require.Equal(t, 1, m.log.Waiting())
 		c := attach(t, m.broker)
 		c.subscribe(t, "q", broker.Individual, 1)
@@ -216,7 +215,7 @@ func TestSecondBrokerOfAnEpochKeepsTheMarks(t *testing.T) {
 	runMarked(t, func(t *testing.T, m *markedCluster) {
 		m.fill("q", 100)
 		m.receive("q", 5)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		m.log.Hold()
 		m.failOver(func(c *broker.Config) { c.Epoch, c.PreviousEpoch = 1, 0 })
 		c := attach(t, m.broker)
@@ -243,7 +242,7 @@ func TestMarksFollowSelectorsAndPriorities(t *testing.T) {
 		c.sess.Start(sub)
 		sub.Resume()
 		c.next(t, 1)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 
 		m.failOver()
 		got := m.receive("q", 200)
@@ -267,7 +266,7 @@ func TestBlockedGroupAndBrowserRaiseNoMark(t *testing.T) {
 		p.sess.Start(sub)
 		sub.Resume()
 		p.next(t, 100)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		m.failOver()
 		require.Equal(t, 1, countMarked(t, m.receive("q", 100)))
 	})
@@ -277,7 +276,7 @@ func TestMovedMessagesKeepTheirMarks(t *testing.T) {
 	runMarked(t, func(t *testing.T, m *markedCluster) {
 		m.fill("a", 50)
 		m.receive("a", 5)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		m.failOver()
 		_, err := m.broker.Admin().Move(t.Context(), "a", "b", nil, nil)
 		require.NoError(t, err)
@@ -294,10 +293,10 @@ func TestRecreatedQueueHasItsOwnMark(t *testing.T) {
 			m.fill("q", 50)
 			m.drain("q", 50)
 			require.NoError(t, m.broker.Admin().DeleteQueue(t.Context(), "q"))
-			batontest.AdvanceClock(pause)
+			synctest.Sleep(pause)
 			m.fill("q", 50)
 			m.receive("q", 3)
-			batontest.AdvanceClock(markSettleTime)
+			synctest.Sleep(markSettleTime)
 			m.failOver()
 			require.Equal(t, 3, countMarked(t, m.receive("q", 50)), "after %v", pause)
 		})
@@ -322,7 +321,7 @@ func TestMarksOfManyQueues(t *testing.T) {
 		for i := range queues {
 			m.drain(fmt.Sprint("q.", i), 1)
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, map[string]string{"": "4"}, m.markNotes())
 	})
 }
@@ -363,7 +362,7 @@ func TestFullDiskStopsNoDelivery(t *testing.T) {
 		for i := 1; i < queues; i++ {
 			m.receive(fmt.Sprint("q.", i), 1)
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.NotContains(t, m.markNotes(), "", "the next leader must mark every message")
 		batches := m.log.Raw()[before:]
 		const reserve = markedSegmentSize / 4
@@ -375,7 +374,7 @@ func TestFullDiskStopsNoDelivery(t *testing.T) {
 		}
 
 		m.diskFull.Store(false)
-		batontest.AdvanceClock(markSettleTime)
+		synctest.Sleep(markSettleTime)
 		m.failOver()
 		require.Zero(t, countMarked(t, m.receive("unread", 2)))
 		for i := range queues {

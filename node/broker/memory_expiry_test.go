@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -22,7 +21,7 @@ func (c *consumer) sendExpiring(t testing.TB, to string, n int) {
 		m := record.Message{Priority: uint8(i % 3), Body: make([]byte, 10_000), Deadline: time.Now().Add(time.Second).UnixMilli()}
 		require.NoError(t, c.sess.Send(destinations(t, to), m, "", ""))
 		require.NoError(t, c.sess.Flush())
-		batontest.AdvanceClock(100 * time.Millisecond)
+		synctest.Sleep(100 * time.Millisecond)
 	}
 }
 
@@ -39,7 +38,7 @@ func TestExpiredMessagesFreeTheMemoryOfAPausedConsumer(t *testing.T) {
 				require.LessOrEqual(t, b.Stats().MemoryBytes, int64(topicMemory))
 				require.Empty(t, c.evictions())
 
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				require.Equal(t, sequence(3), c.drain(t))
 				require.EqualValues(t, 600, b.Stats().Dropped)
 				require.Empty(t, b.Admin().Workload().Losses)
@@ -54,7 +53,7 @@ func TestExpiredMessagesYieldToOtherSubscribers(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withTopicMemory(topicMemory))
 			stall(t, b, name, 0).sendExpiring(t, name, 45)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			other := stall(t, b, "/topic/other", 90)
 			require.Zero(t, b.Stats().DisconnectedSubscribers, name)
 			require.Len(t, other.drain(t), 90, name)
@@ -77,7 +76,7 @@ func TestLargeMessageReplacesManyExpiredOnes(t *testing.T) {
 				require.NoError(t, c.sess.Send(to, record.Message{Deadline: time.Now().Add(time.Second).UnixMilli()}, "", ""))
 			}
 			require.NoError(t, c.sess.Drain())
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			c.sendSized(t, name, large)
 			require.Len(t, c.drain(t), 3, name)
 			require.Empty(t, c.evictions(), name)
@@ -118,7 +117,7 @@ func TestExpiredMessagesLeaveATemporaryQueueWithSelectors(t *testing.T) {
 		c.next(t, 5)
 		c.sess.Unsubscribe(first)
 		c.sendExpiring(t, name, 200)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 
 		listen("JMSPriority < 4")
 		c.post(t, name, "reply", "")

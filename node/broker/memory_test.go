@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -147,7 +146,7 @@ func TestDroppedMessagesAreLogged(t *testing.T) {
 		require.Equal(t, []uint64{1, 1}, []uint64{uint64(lines), all}, said.String())
 		for range 60 {
 			c.sendSized(t, "/topic/t", 1)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		b.Close()
 		lines, all = count()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -23,9 +22,9 @@ func TestMigrationKeepsExpiry(t *testing.T) {
 		c.sess.Shovel.EnableMigration()
 		c.publishFor(t, "ActiveMQ.DLQ", "never expires", 0, false)
 		c.publishFor(t, "q", "expires in an hour", time.Hour, false)
-		batontest.AdvanceClock(30 * time.Minute)
+		synctest.Sleep(30 * time.Minute)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1, "q": 1}, depths(b))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 2}, depths(b))
 	})
 }
@@ -103,7 +102,7 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 			c := attach(t, b)
 			require.NoError(t, c.sess.Schedules.Send(queueNamed("in"), coloredMessage("red"), deliverytime.Plan{Delay: 1}, "", ""))
 			require.NoError(t, c.sess.Drain())
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -158,7 +157,7 @@ func TestRetryOfMigratedDeadLetterRemovesExpiry(t *testing.T) {
 		synctest.Wait()
 		_, err := b.Admin().Move(t.Context(), "DLQ.q", "", nil, nil)
 		require.NoError(t, err)
-		batontest.AdvanceClock(90 * time.Minute)
+		synctest.Sleep(90 * time.Minute)
 		require.Equal(t, map[string]uint64{"q": 1}, depths(b))
 	})
 }

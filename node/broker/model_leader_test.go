@@ -10,11 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -136,7 +136,7 @@ func (l *modelLeader) startBroker(keepsMarks bool) {
 func (l *modelLeader) close() {
 	l.broker.Close()
 	l.store.Close()
-	batontest.AdvanceClock(2 * time.Second) // goroutines of the index run for a second after Close
+	synctest.Sleep(2 * time.Second) // goroutines of the index run for a second after Close
 }
 
 // Propose implements broker.Proposer.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/store/space"
@@ -38,7 +37,7 @@ func TestMoveWaitsForDiskSpace(t *testing.T) {
 					put(t, b, "q", 4, body)
 				}
 				time.AfterFunc(time.Minute+c.shortage, b.CheckDisk)
-				batontest.AdvanceClock(time.Minute)
+				synctest.Sleep(time.Minute)
 				b.CheckDisk()
 
 				progress, err := b.Admin().Move(t.Context(), "q", "r", nil, nil)

@@ -259,7 +259,7 @@ func (p *pipeline) runUntilIdle() {
 		switch {
 		case !acted:
 			idle++
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		case p.rng.IntN(200) == 0:
 			p.failOver()
 			idle = 0

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -122,8 +121,7 @@ func TestConfirmedMessagesIgnoreTheQueueLimit(t *testing.T) {
 		c.publishFor(t, "a", "expires", time.Second, false)
 		c.post(t, "/topic/t", "x", "")
 		require.EqualValues(t, 1, b.Admin().DurableSubscriptions()[0].Depth)
-		batontest.AdvanceClock(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 1, log.Depth(policy.Default().DeadLetter.Queue))
 	})
 }

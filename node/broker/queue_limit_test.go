@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -172,8 +171,7 @@ func TestQueueLimitCountsBrokerSends(t *testing.T) {
 			require.NoError(t, p.sess.Flush())
 		}
 		log.DelayApply(nil)
-		batontest.AdvanceClock(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		p.send(t, "q", "too many")
 		_, err := b.Admin().Publish(t.Context(), "q", record.Message{Priority: 4})
 		require.ErrorIs(t, err, broker.ErrFull)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -209,10 +208,10 @@ func TestDeadLettersWaitForDiskSpace(t *testing.T) {
 		nack(got[1])
 		again := c.next(t, 1)[0]
 		require.Equal(t, "2", string(again.Message.Body))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 2, log.Depth("q"))
 		log.FailProposals(nil)
-		batontest.AdvanceClock(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		require.Equal(t, 1, log.Depth("DLQ"))
 		require.Equal(t, 1, log.Depth("q"))
 		found, err := log.Scan("q", 1, 1)
@@ -237,7 +236,7 @@ func TestInDoubtDeadLetterIsStoredOnce(t *testing.T) {
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 1, log.Depth("DLQ"))
 		require.Zero(t, log.Depth("q"))
 		b.Close()
@@ -255,7 +254,7 @@ func TestRemovalOfDelayedMessage(t *testing.T) {
 		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		b.Acked("q", []record.Sequence{1}) // simulates the applier
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Zero(t, c.count())
 		b.Close()
 	})

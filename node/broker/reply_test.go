@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/broker/brokertest"
@@ -43,18 +42,18 @@ func TestEachReplyIsKeptForTenSeconds(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		responder := attach(t, b)
 		responder.reply(t, "expired", "")
-		batontest.AdvanceClock(replyGrace - time.Second)
+		synctest.Sleep(replyGrace - time.Second)
 		require.Zero(t, b.Stats().Dropped)
 		responder.reply(t, "kept", "")
 		scheduled := record.Message{Priority: 4, Body: []byte("scheduled")}
 		require.NoError(t, responder.sess.Schedules.Send(destinations(t, replyQueue), scheduled, deliverytime.Plan{Delay: 3000}, "", ""))
 		require.NoError(t, responder.sess.Drain())
-		batontest.AdvanceClock(replyGrace - time.Second)
+		synctest.Sleep(replyGrace - time.Second)
 
 		owner := attachOwner(t, b, "", replyQueue)
 		responder.reply(t, "live", "")
 		require.Equal(t, []string{"kept", "scheduled", "live"}, owner.drain(t))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.EqualValues(t, 1, b.Stats().Dropped)
 	})
 }
@@ -68,7 +67,7 @@ func TestTransactedReplyFollowsItsOwner(t *testing.T) {
 		responder.reply(t, "present", "t")
 		owner.sess.Temporaries.DeleteAll()
 		responder.reply(t, "absent", "t")
-		batontest.AdvanceClock(2 * replyGrace)
+		synctest.Sleep(2 * replyGrace)
 
 		owner = attachOwner(t, b, "shop", replyQueue)
 		require.Empty(t, owner.drain(t))
@@ -113,7 +112,7 @@ func TestKeptRepliesDisplaceNoOtherMessages(t *testing.T) {
 				synctest.Wait()
 			}
 			require.Equal(t, []string{"before", "after"}, attachOwner(t, b, "shop", replyQueue).drain(t))
-			batontest.AdvanceClock(replyGrace + time.Second)
+			synctest.Sleep(replyGrace + time.Second)
 			require.EqualValues(t, flood.replies, b.Stats().Dropped)
 			require.Zero(t, b.Stats().ReplyBytes)
 		})
@@ -148,13 +147,13 @@ func TestReplyAddressesAreAnnouncedWhileTheyAreNeeded(t *testing.T) {
 			require.Zero(t, countAnnounced())
 
 			sub := c.subscribeTo(t, from, requests)
-			batontest.AdvanceClock(2 * replyGrace)
+			synctest.Sleep(2 * replyGrace)
 			require.Equal(t, requests, countAnnounced())
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: requests, UpTo: true}, "", ""))
 			require.NoError(t, c.sess.Drain())
-			batontest.AdvanceClock(replyGrace - time.Second)
+			synctest.Sleep(replyGrace - time.Second)
 			require.Equal(t, 128, countAnnounced())
-			batontest.AdvanceClock(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			require.Zero(t, countAnnounced())
 			require.Less(t, b.Stats().ConnectionBytes, int64(16<<10))
 		})

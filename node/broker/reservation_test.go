@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -121,7 +120,7 @@ func (r *reservationTest) requireBlockedWithoutRoom() {
 
 // requireRefused waits for all timeouts and requires that an operation failed with err.
 func (r *reservationTest) requireRefused(receipt string, err error) {
-	batontest.AdvanceClock(time.Hour)
+	synctest.Sleep(time.Hour)
 	require.ErrorIs(r, r.producer.outcomes()[receipt], err)
 }
 
@@ -183,9 +182,9 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 				record.Message{Priority: 4}, deliverytime.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
-			batontest.AdvanceClock(10500 * time.Millisecond)
+			synctest.Sleep(10500 * time.Millisecond)
 			r.log.FailProposals(nil)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(r, 1, r.log.Depth("q"))
 		},
 	} {
@@ -198,7 +197,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"rollback":       func(r *reservationTest) { require.NoError(r, r.producer.sess.Rollback("tx", "")) },
 		"session closed": func(*reservationTest) {},
 		"transaction timeout": func(r *reservationTest) {
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Less(r, r.b.Stats().TransactionBytes, int64(2100), "only the empty transaction remains")
 			require.ErrorIs(r, r.commit(), broker.ErrTransaction)
 			require.Zero(r, r.b.Stats().TransactionBytes)
@@ -229,7 +228,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"blocked commit loses its client": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.NoError(r, r.commit())
-			batontest.AdvanceClock(2 * time.Minute)
+			synctest.Sleep(2 * time.Minute)
 			require.NotContains(r, r.producer.outcomes(), "commit", "a commit that acknowledges has no time limit")
 			r.producer.sess.Depart()
 			require.ErrorIs(r, r.producer.outcomes()["commit"], broker.ErrTransaction)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -114,7 +113,7 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 				}
 				send(t, b, p.sess)
 				require.NoError(t, p.sess.Drain())
-				batontest.AdvanceClock(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				origins, ids := map[any]string{}, map[string]bool{}
 				for _, d := range c.next(t, 4) {
 					origins[d.Subscription.Data] = originalDestination(d.Message)
@@ -277,9 +276,9 @@ func TestSelectorAwareGroupKeepsMessagesAfterFailover(t *testing.T) {
 		c = attach(t, b)
 		red := c.consumeWhere(t, awareQueue, "color = 'red'")
 		c.sess.Unsubscribe(c.consumeWhere(t, awareQueue, "color = 'blue'"))
-		batontest.AdvanceClock(4 * time.Minute)
+		synctest.Sleep(4 * time.Minute)
 		require.Equal(t, []string{"red", "blue"}, storedColors(t, log, b), "the second blue consumer may still reconnect")
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		require.Equal(t, []string{"red"}, storedColors(t, log, b))
 		c.sess.Unsubscribe(red)
 		require.Len(t, log.Subscriptions(), 1, "the group remains")
@@ -293,7 +292,7 @@ func TestGroupKeepsMessagesWhenItsRouteBecomesSelectorAware(t *testing.T) {
 		attach(t, log.Broker(t, withRoutes(t, groupRoute))).sendColors(t, awareQueue, "red")
 		b := log.Broker(t, withRoutes(t, selectorAwareRoute))
 		require.Len(t, storedColors(t, log, b), 3)
-		batontest.AdvanceClock(6 * time.Minute)
+		synctest.Sleep(6 * time.Minute)
 		require.Empty(t, storedColors(t, log, b))
 	})
 }
@@ -311,7 +310,7 @@ func TestSelectorAppliesUntilItsRemovalCommits(t *testing.T) {
 		require.ErrorIs(t, p.errs[0], broker.ErrBusy)
 
 		log.FailProposals(nil)
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Empty(t, storedColors(t, log, b))
 	})
 }
@@ -325,7 +324,7 @@ func TestSelectorAwareConsumerCanDrainAFullDisk(t *testing.T) {
 		c.consumeWhere(t, awareQueue, "color = 'red'")
 		c.next(t, 1)
 		log.FailProposals(nil)
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Len(t, log.Subscriptions(), 1)
 		require.Len(t, log.GroupSelectors(), 1)
 	})
@@ -398,7 +397,7 @@ func TestEveryOccurrenceOfRecurringMessageIsRouted(t *testing.T) {
 		m.DedupID = "job"
 		require.NoError(t, p.sess.Schedules.Send(queueNamed("in"), m, deliverytime.Plan{Delay: 5000, Period: 5000, Repeat: 2}, "", ""))
 		require.NoError(t, p.sess.Drain())
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, []int{0, 3, 3}, []int{log.Depth("in"), log.Depth("a"), log.Depth("red")})
 	})
 }

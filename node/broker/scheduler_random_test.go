@@ -83,7 +83,7 @@ func (c *wallClock) now() time.Time { return time.Now().Add(time.Duration(c.ahea
 func (c *wallClock) jump(d time.Duration) {
 	const sleep = 2 * time.Second
 	c.ahead.Add(int64(d - sleep))
-	batontest.AdvanceClock(sleep)
+	synctest.Sleep(sleep)
 }
 
 func (r *dueRun) lead() {
@@ -118,14 +118,14 @@ func (r *dueRun) run() {
 		case n < 14:
 			r.remove()
 		case n < 40:
-			batontest.AdvanceClock(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
+			synctest.Sleep(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
 		default:
 			r.job(client)
 		}
 	}
 	r.faulty.Store(false)
-	r.clock.jump(200 * time.Hour)       // exceeds the total by which clocks were set back
-	batontest.AdvanceClock(time.Minute) // lets a stalled commit and the repetitions end
+	r.clock.jump(200 * time.Hour) // exceeds the total by which clocks were set back
+	synctest.Sleep(time.Minute)   // lets a stalled commit and the repetitions end
 	before := r.log.Depth("ticks")
 	for range 100 {
 		r.clock.jump(duePeriod * time.Millisecond)

@@ -51,7 +51,7 @@ func TestRemoveScheduleThatFiresDuringTheSearch(t *testing.T) {
 		require.False(t, ix.armed.Load(), "the search was delayed")
 		require.Equal(t, 1, removed)
 		depth := log.Depth("q")
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, depth, log.Depth("q"))
 	})
 }

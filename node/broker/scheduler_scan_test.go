@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
 	"baton/node/broker/destination"
@@ -91,8 +90,7 @@ func TestDeadlinesAfterForwardClockStep(t *testing.T) {
 		sc := scheduler.New(log.TermWithClock(t, now), c, queues{}, c, scheduler.Config{})
 		log.Enqueue("q", record.Message{ID: "expiring", Deadline: now().Add(time.Hour).UnixMilli()})
 		sc.Start()
-		batontest.AdvanceClock(10 * time.Minute) // the idle scans reach their longest sleep
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute) // the idle scans reach their longest sleep
 
 		offset.Store(int64(time.Hour))
 		stepped := time.Now()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -47,10 +46,10 @@ func TestExpiry(t *testing.T) {
 		got := c.next(t, 3)
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
 		held := append(got[1:], c.next(t, 1)...)
-		batontest.AdvanceClock(50*time.Second + time.Millisecond) // the later half, 50 among them
+		synctest.Sleep(50*time.Second + time.Millisecond) // the later half, 50 among them
 		require.Equal(t, 51, log.Depth("q"))
 		require.Equal(t, 49, log.Depth("DLQ"), "one was not persistent")
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 4, log.Depth("q"), "three are with the consumer")
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: held[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -85,7 +84,7 @@ func TestAlreadyExpiredMessageIsNotDelivered(t *testing.T) {
 			p.publishFor(t, "q", fmt.Sprint("old ", i), time.Second, false)
 		}
 		first.Close()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		b := log.Broker(t)
 		c := attach(t, b)
 		c.publishFor(t, "q", "late", -time.Hour, false)
@@ -113,9 +112,9 @@ func TestExpiryPolicy(t *testing.T) {
 		for _, want := range []int{3, 2, 2, 1} {
 			synctest.Wait()
 			require.Equal(t, want, log.Depth("q"))
-			batontest.AdvanceClock(4 * time.Second)
+			synctest.Sleep(4 * time.Second)
 		}
-		batontest.AdvanceClock(45 * time.Second)
+		synctest.Sleep(45 * time.Second)
 		require.Zero(t, log.Depth("q"))
 		require.Zero(t, log.Depth("DLQ"))
 		b.Close()
@@ -197,12 +196,12 @@ func TestScheduleFiresOnceAfterOutage(t *testing.T) {
 		}
 		c.scheduleMessage(t, "r", "x", deliverytime.Plan{Period: 1000, Repeat: deliverytime.Forever})
 		b.Close()
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		b = log.Broker(t)
 		synctest.Wait()
 		require.Equal(t, 600, log.Depth("q"))
 		require.Equal(t, 1, log.Depth("r"))
-		batontest.AdvanceClock(2*time.Second + time.Millisecond)
+		synctest.Sleep(2*time.Second + time.Millisecond)
 		require.Equal(t, 3, log.Depth("r"))
 		c = attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1000)
@@ -221,18 +220,18 @@ func TestInDoubtScheduledDeliveryIsNotRepeated(t *testing.T) {
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "doubtful", deliverytime.Plan{Delay: 1000})
 		log.Hold()
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
 		c.scheduleMessage(t, "q", "refused", deliverytime.Plan{Delay: 1000})
 		log.FailProposals(broker.ErrDiskFull)
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
 		log.FailProposals(nil)
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -248,9 +247,9 @@ func TestScheduleWithExpiry(t *testing.T) {
 		m := record.Message{Priority: 9, Timestamp: now, Deadline: now + 5000, Body: []byte("x")}
 		require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), m, deliverytime.Plan{Delay: 60000}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		batontest.AdvanceClock(64 * time.Second)
+		synctest.Sleep(64 * time.Second)
 		require.Equal(t, 1, log.Depth("\x019q"))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Zero(t, log.Depth("\x019q"))
 		require.Equal(t, 1, log.Depth("\x019DLQ"))
 		b.Close()
@@ -267,7 +266,7 @@ func TestScheduleInATransaction(t *testing.T) {
 			require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), record.Message{Priority: 4}, deliverytime.Plan{Delay: 1000}, "t", ""))
 			require.NoError(t, end("t", ""))
 			require.NoError(t, c.sess.Flush())
-			batontest.AdvanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			require.Equal(t, 1, log.Depth("q"), i)
 		}
 		require.Zero(t, log.Depth("\x03schedule"))
@@ -287,12 +286,12 @@ func TestScheduleToTemporaryDestination(t *testing.T) {
 			c.subscribeTo(t, alias, 10)
 			require.NoError(t, c.sess.Schedules.Send(to, m, plan, "", ""))
 			require.NoError(t, c.sess.Drain())
-			batontest.AdvanceClock(2*time.Minute + time.Second)
+			synctest.Sleep(2*time.Minute + time.Second)
 			require.Equal(t, []string{"x", "x"}, c.drain(t))
 
 			c.sess.Advisories.StopAll()
 			c.sess.Temporaries.DeleteAll()
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Zero(t, log.Depth("DLQ"))
 			require.EqualValues(t, 1, b.Stats().Dropped)
 			require.Zero(t, log.Depth(destination.Schedule), "the series ends with its destination")
@@ -325,7 +324,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
-		batontest.AdvanceClock(2*time.Second + time.Millisecond)
+		synctest.Sleep(2*time.Second + time.Millisecond)
 		for _, d := range c.next(t, 2) {
 			require.Equal(t, "x", string(d.Message.Body))
 		}
@@ -350,8 +349,7 @@ func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 			c := attach(t, b)
 			c.scheduleMessage(t, "q", "often", deliverytime.Plan{Delay: 1000, Period: 1000, Repeat: 2})
 			log.DelayApply(told)
-			batontest.AdvanceClock(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			for i := range 3 { // each message is due earlier than the previous one
 				b.Enqueued(destination.Schedule, 99, 0, 0, 0,
 					&record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
@@ -359,7 +357,7 @@ func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 			}
 			log.CatchUp()
 			require.Equal(t, 1, log.Depth("q"))
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Equal(t, 3, log.Depth("q"))
 			b.Close()
 		}
@@ -376,13 +374,13 @@ func TestScheduleAfterClockIsSetBack(t *testing.T) {
 		})
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "before", deliverytime.Plan{Delay: 1000})
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		back.Store(int64(time.Hour))
-		batontest.AdvanceClock(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		c.scheduleMessage(t, "q", "after", deliverytime.Plan{Delay: 300_000})
-		batontest.AdvanceClock(299 * time.Second)
+		synctest.Sleep(299 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -419,7 +417,7 @@ func TestExpiryHappensOnceWithStaleIndex(t *testing.T) {
 		for range 5 {
 			c.publishFor(t, "q", "", time.Second, false)
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Positive(t, late.again.Load())
 		require.Equal(t, 5, log.Depth("DLQ"))
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -53,9 +52,9 @@ func TestScheduleRequestsReadOnlyTheirOwnMessages(t *testing.T) {
 		// A new leader reads each message once.
 		b.Close()
 		b = log.Broker(t)
-		batontest.AdvanceClock(2500 * time.Millisecond)
+		synctest.Sleep(2500 * time.Millisecond)
 		wantCounts("", map[string]uint64{"/queue/many": many, "/queue/few": 2})
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		before := log.Reads()
 		wantCounts("few", map[string]uint64{"/queue/few": 2})
 		wantCounts("none", map[string]uint64{})

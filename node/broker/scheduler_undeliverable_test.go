@@ -40,7 +40,7 @@ func TestScheduledMessageThatNeverExpires(t *testing.T) {
 			}
 		}
 		require.NoError(t, c.sess.Flush())
-		batontest.AdvanceClock(time.Minute + time.Second)
+		synctest.Sleep(time.Minute + time.Second)
 		for _, d := range c.next(t, 2*2*4) {
 			require.EqualValues(t, math.MaxInt64, d.Message.Deadline)
 		}
@@ -149,7 +149,7 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 						Policy: p,
 					}}
 				})
-				batontest.AdvanceClock(15*time.Second + time.Millisecond)
+				synctest.Sleep(15*time.Second + time.Millisecond)
 				require.Equal(t, 1, log.Depth("other"))
 				require.Equal(t, x.dead, log.Depth("DLQ"))
 				require.Equal(t, x.stays, log.Depth(destination.Schedule))

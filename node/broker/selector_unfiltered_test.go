@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -100,7 +99,7 @@ func TestExpiredUnfilteredCopyIsDeadLetteredOnlyIfSelected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, _ := x.store(t)
-				batontest.AdvanceClock(time.Hour + time.Minute)
+				synctest.Sleep(time.Hour + time.Minute)
 				requireOnlySelected(t, b, "DLQ")
 			})
 		})

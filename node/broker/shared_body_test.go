@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -99,7 +98,7 @@ func TestFanOutStoresOneBody(t *testing.T) {
 				path.send(t, r)
 				require.NoError(t, r.sess.Finish())
 				require.NoError(t, errors.Join(r.errs...))
-				batontest.AdvanceClock(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				require.Equal(t, 1+path.staged, storedBodies(log))
 
 				b.Close()
@@ -195,7 +194,7 @@ func TestDeadLettersShareBody(t *testing.T) {
 			require.NoError(t, c.sess.Send(destinations(t, strings.Join(to, ",")), m, "", ""))
 		}
 		require.NoError(t, c.sess.Finish())
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, queues*messages, log.Depth("DLQ"))
 		require.Equal(t, 2*messages, storedBodies(log))
 

@@ -135,7 +135,7 @@ func (r *sharedRun) run() {
 			idle = 0
 		} else {
 			idle += time.Second
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 	}
 

@@ -85,7 +85,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 				for _, body := range sequence(50) {
 					c.post(t, x.to, body, "")
 				}
-				batontest.AdvanceClock(time.Hour)
+				synctest.Sleep(time.Hour)
 				require.Len(t, c.outcomes(), 1+5, "prefetch and backlog")
 				require.Equal(t, 1, b.Stats().TopicBlockedProducers)
 				require.LessOrEqual(t, log.Depth("copy"), 6, "a composite send is atomic")
@@ -124,7 +124,7 @@ func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
 				}
 			}
 		}()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Greater(t, len(p.outcomes()), 11000)
 		require.Less(t, len(p.outcomes()), n)
 		require.LessOrEqual(t, b.Stats().MemoryBytes, int64(memory/4+11*400), "a quarter, the ten delivered messages, and one more")
@@ -162,9 +162,9 @@ func TestBlockedSendTimesOut(t *testing.T) {
 			p.post(t, "/topic/t", body, "")
 		}
 		p.sendSized(t, "/topic/t", 1) // without a receipt
-		batontest.AdvanceClock(time.Minute - time.Millisecond)
+		synctest.Sleep(time.Minute - time.Millisecond)
 		require.Len(t, p.outcomes(), 2)
-		batontest.AdvanceClock(2 * time.Millisecond)
+		synctest.Sleep(2 * time.Millisecond)
 		require.ErrorIs(t, p.outcomes()["2"], broker.ErrFull)
 		require.EqualValues(t, 1, b.Stats().Dropped)
 		require.Equal(t, sequence(2), c.drain(t))
@@ -185,7 +185,7 @@ func TestSenderWithQueueConsumerIsBlockedNotRejected(t *testing.T) {
 				p.post(t, "/topic/t", body, "")
 			}
 		}()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, sequence(20), c.drain(t))
 	})
 }
@@ -249,7 +249,7 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 			require.NoError(t, p.sess.Schedules.Send(destinations(t, "/topic/t"), m, deliverytime.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
 		p.scheduleMessage(t, "q", "unrelated", deliverytime.Plan{Delay: 5000})
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 27, log.Depth(destination.Schedule))
 		require.Equal(t, 1, log.Depth("q"), "other scheduled messages are sent on time")
 		require.Equal(t, sequence(30), c.drain(t))

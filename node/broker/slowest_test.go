@@ -104,7 +104,7 @@ func TestStalledConnectionsYieldToReader(t *testing.T) {
 			for i := range 20 {
 				stall(t, b, fmt.Sprint(stalledOn, i), 5)
 			}
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 
 			reader := attach(t, b)
 			reader.subscribeTo(t, "/topic/reports", 1)
@@ -135,12 +135,12 @@ func TestFloodDisconnectsOnlyItsSubscriber(t *testing.T) {
 		for range 12 {
 			batch.sendSized(t, "/topic/batch", 10_000)
 		}
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 
 		flooded := stall(t, b, "/topic/flood", 0)
 		for range 100 {
 			flooded.sendSized(t, "/topic/flood", 10_000)
-			batontest.AdvanceClock(5 * time.Millisecond)
+			synctest.Sleep(5 * time.Millisecond)
 		}
 		require.Len(t, flooded.evictions(), 1)
 		require.Empty(t, idle.evictions())
@@ -161,7 +161,7 @@ func TestSubscribersShareTheirPayloads(t *testing.T) {
 				reader.sendSized(t, "/topic/t", 200_000)
 				require.Len(t, reader.drain(t), 1)
 				require.LessOrEqual(t, b.Stats().MemoryBytes, int64(memory))
-				batontest.AdvanceClock(10 * time.Millisecond)
+				synctest.Sleep(10 * time.Millisecond)
 			}
 		}
 		publish(20)
@@ -274,7 +274,7 @@ func TestSubscriberGetsEveryMessageOrAnError(t *testing.T) {
 				}
 			}
 			p.post(t, to, body, "")
-			batontest.AdvanceClock(time.Duration(rng.IntN(20)) * time.Millisecond)
+			synctest.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
 			require.LessOrEqual(t, b.Stats().MemoryBytes, int64(memoryBytes))
 		}
 		for _, s := range subscribers {

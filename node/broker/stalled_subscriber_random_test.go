@@ -128,7 +128,7 @@ func (a *audience) addStalled() {
 
 // step lets each listener take its turn, and closes those that were disconnected.
 func (a *audience) step(number int) {
-	batontest.AdvanceClock(audienceStep)
+	synctest.Sleep(audienceStep)
 	a.listeners = slices.DeleteFunc(a.listeners, func(l *listener) bool {
 		if len(l.evictions()) > 0 {
 			require.False(a.t, l.isReader, "the reader of %s was disconnected: %s", l.from, l.evictions())
@@ -183,7 +183,7 @@ func TestRandomStalledSubscribersSpareReaders(t *testing.T) {
 					a.step(number)
 				}
 				require.Positive(t, a.b.Stats().DisconnectedSubscribers)
-				batontest.AdvanceClock(time.Minute) // ends the redelivery delays
+				synctest.Sleep(time.Minute) // ends the redelivery delays
 				for _, l := range a.listeners {
 					a.finish(l)
 				}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -22,7 +21,7 @@ func feedTwiceAsFast(t *testing.T, reader *consumer, to string, n int, meanwhile
 	for step := range n {
 		reader.sendSized(t, to, 10_000)
 		reader.sendSized(t, to, 10_000)
-		batontest.AdvanceClock(50 * time.Millisecond)
+		synctest.Sleep(50 * time.Millisecond)
 		require.Empty(t, reader.evictions())
 		reader.ackNext(t)
 		meanwhile(step)
@@ -59,7 +58,7 @@ func TestReaderOutlastsStalledSubscribers(t *testing.T) {
 					}
 					stalled = append(stalled, c)
 				}
-				batontest.AdvanceClock(x.stalled)
+				synctest.Sleep(x.stalled)
 				trickle := func(step int) {
 					for i, c := range stalled {
 						if x.trickles && step%20 == 0 && c.count() > 0 {
@@ -83,13 +82,13 @@ func TestBatchReaderOutlastsStalledSubscribers(t *testing.T) {
 		for range 50 {
 			reader.sendSized(t, "/topic/feed", 10_000)
 		}
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		reader.process(t)
-		batontest.AdvanceClock(time.Second / 2)
+		synctest.Sleep(time.Second / 2)
 		for i := range 20 {
 			stall(t, b, fmt.Sprint("/topic/tab.", i), 3)
 		}
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		stall(t, b, "/topic/more", 35)
 		require.Positive(t, b.Stats().DisconnectedSubscribers)
 		require.Empty(t, reader.evictions())
@@ -101,11 +100,11 @@ func TestIdleSubscriptionDoesNotMakeItsConnectionStalled(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withTopicMemory(topicMemory))
 		reader := stall(t, b, "/topic/idle", 2)
 		reader.next(t, 1)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		for i := range 32 {
 			stall(t, b, fmt.Sprint("/topic/tab.", i), 3)
 		}
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		reader.subscribeTo(t, "/topic/feed", 1)
 		feedTwiceAsFast(t, reader, "/topic/feed", 45, func(int) {})
 	})
@@ -116,9 +115,9 @@ func TestBurstForStalledSubscriberSparesReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withTopicMemory(topicMemory))
 		stalled := stall(t, b, "/topic/burst", 1)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		reader := stall(t, b, "/topic/feed", 30)
-		batontest.AdvanceClock(100 * time.Millisecond)
+		synctest.Sleep(100 * time.Millisecond)
 		for range 90 {
 			stalled.sendSized(t, "/topic/burst", 10_000)
 		}
@@ -135,7 +134,7 @@ func TestFloodSparesIdleSubscribersOfOneTopic(t *testing.T) {
 			stall(t, b, "/topic/idle", 0)
 		}
 		stall(t, b, "/topic/idle", 3)
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Len(t, stall(t, b, "/topic/flood", 110).evictions(), 1)
 		require.EqualValues(t, 1, b.Stats().DisconnectedSubscribers)
 	})
@@ -159,14 +158,14 @@ func TestNackIsRedeliveredBesideStalledSubscribers(t *testing.T) {
 						}
 					}
 					fill("/topic/old.")
-					batontest.AdvanceClock(time.Second)
+					synctest.Sleep(time.Second)
 					reader := stall(t, b, "/topic/orders", 0)
 					reader.post(t, "/topic/orders", "order", "")
 					d := reader.next(t, 1)[0]
-					batontest.AdvanceClock(time.Minute)
+					synctest.Sleep(time.Minute)
 					fill("/topic/new.")
 					require.NoError(t, reader.sess.Nack(d.Subscription, broker.Ref{Tag: d.Tag}, "", ""))
-					batontest.AdvanceClock(time.Minute)
+					synctest.Sleep(time.Minute)
 					require.Equal(t, []string{"order"}, reader.drain(t))
 					require.Empty(t, reader.evictions())
 					require.LessOrEqual(t, b.Stats().MemoryBytes, int64(topicMemory))
@@ -205,7 +204,7 @@ func TestReaderKeepsItsShareBesideStalledSubscribersWithItsAction(t *testing.T) 
 				for i := range 22 {
 					stall(t, b, fmt.Sprint("/topic/tab.", i), 3)
 				}
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				feedTwiceAsFast(t, stall(t, b, "/topic/feed", 0), "/topic/feed", 18, func(int) {})
 				require.Equal(t, sequence(3), idle.drain(t))
 			})
@@ -230,7 +229,7 @@ func TestReaderHasRoomBesideStalledSubscribersWithAnotherAction(t *testing.T) {
 							synctest.Wait()
 						}
 					}
-					batontest.AdvanceClock(time.Second)
+					synctest.Sleep(time.Second)
 					feedTwiceAsFast(t, stall(t, b, to, 0), to, backlog, func(int) {})
 				})
 			})
@@ -246,7 +245,7 @@ func TestReaderTakesOnlyTheMemoryThatItNeeds(t *testing.T) {
 		for i := range 8 {
 			stalled = append(stalled, stall(t, b, fmt.Sprint("/topic/tab.", i), 6))
 		}
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Zero(t, b.Stats().Dropped)
 
 		reader := stall(t, b, "/topic/feed", 7)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -124,7 +123,7 @@ func TestTopicStatisticsAreBounded(t *testing.T) {
 		}
 		require.EqualValues(t, 3, topicNamed(t, b, "prices").Dropped, "a subscribed topic has its own entry")
 
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		c.post(t, "/topic/new", "x", "")
 		require.EqualValues(t, 1, topicNamed(t, b, "new").Published, "idle topics are forgotten")
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -48,7 +47,7 @@ var commitVariants = map[string]func(spoolFixture){
 		attach(f.t, f.b).send(f.t, "limited", "fills the queue")
 		require.NoError(f.t, f.send(queueNamed("limited"), "x", 1))
 		require.NoError(f.t, f.worker.sess.Commit("t", ""))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.NotZero(f.t, f.b.Stats().WaitingSends)
 		purge(f.t, f.b, "limited")
 	},
@@ -89,7 +88,7 @@ func TestEveryKindOfSendReturnsFromTheSpool(t *testing.T) {
 				require.Equal(t, []string{"b", "d"}, receivers[topic].drain(t))
 				require.Equal(t, []string{"b"}, receivers["/queue/out"].drain(t))
 				require.Equal(t, []string{"c"}, receivers["/topic/events"].drain(t))
-				batontest.AdvanceClock(6 * time.Second)
+				synctest.Sleep(6 * time.Second)
 				require.Equal(t, []string{"later"}, receivers["/topic/events"].drain(t))
 			}, withRules(t, limitedQueue))
 		})
@@ -144,7 +143,7 @@ func TestTransactedSendKeepsItsPriorityAndItsExpiry(t *testing.T) {
 			for _, priority := range []uint8{4, 9} {
 				require.NoError(t, c.sess.Send(destinations(t, to), record.Message{Priority: priority}, "t", ""))
 			}
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			require.NoError(t, c.sess.Commit("t", ""))
 			c.subscribe(t, "a", broker.Individual, 1)
 			first := c.next(t, 1)[0].Message

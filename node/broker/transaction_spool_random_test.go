@@ -94,7 +94,7 @@ func (p workerPool) run(t *testing.T, rng *rand.Rand) {
 		pause := time.Duration(rng.IntN(100)) * time.Millisecond
 		workers.Go(func() { assert.NoError(t, p.work(w, inputs, jobs, "results", size, pause)) })
 	}
-	batontest.AdvanceClock(pick(rng, 0, 10*time.Second))
+	synctest.Sleep(pick(rng, 0, 10*time.Second))
 
 	watchdog := time.AfterFunc(5*time.Minute, b.Close)
 	defer watchdog.Stop()
@@ -114,7 +114,7 @@ func (p workerPool) run(t *testing.T, rng *rand.Rand) {
 		require.Equal(t, 1, log.Depth(output))
 		require.LessOrEqual(t, b.Stats().TransactionBytes, int64(poolMemory*3/2))
 	}
-	batontest.AdvanceClock(time.Second)
+	synctest.Sleep(time.Second)
 	if p.EventBytes > 0 {
 		for _, event := range subscriber.next(t, p.Connections*p.Sessions) {
 			require.True(t, bytes.Equal(resultOf(p.EventBytes).Body, event.Message.Body))

@@ -135,7 +135,7 @@ func TestScheduledMessagesReturnFromTheSpool(t *testing.T) {
 		require.NoError(t, f.worker.sess.Drain())
 		require.Zero(t, f.log.Depth("out"))
 
-		batontest.AdvanceClock(4 * time.Second)
+		synctest.Sleep(4 * time.Second)
 		c := attach(t, f.b)
 		c.subscribe(t, "out", broker.Individual, 20)
 		f.requireBodies(c, "abc", size)

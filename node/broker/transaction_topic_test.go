@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -89,7 +88,7 @@ func TestWaitingCommitSelectsTheSubscriptionsAfterItsWait(t *testing.T) {
 		p.post(t, "/queue/full", "first", "")
 		p.post(t, "/queue/full", "second", "t")
 		require.NoError(t, p.sess.Commit("t", ""))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		c := kind.subscribe(t, b)
 		require.Empty(t, c.drain(t))
 
@@ -373,7 +372,7 @@ func TestExpiryPolicyStartsAtTheTransactedSend(t *testing.T) {
 		c := subscriberKinds["non-durable"].subscribe(t, b)
 		want := time.Now().Add(time.Hour).UnixMilli()
 		p := beginTransfer(t, b)
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.NoError(t, p.sess.Commit("t", ""))
 		require.Equal(t, want, c.next(t, 1)[0].Message.Deadline)
 	})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -47,13 +46,13 @@ func (f *fullDisk) free() {
 	f.isFull.Store(false)
 	f.log.FailProposals(nil)
 	f.b.CheckDisk()
-	batontest.AdvanceClock(time.Second)
+	synctest.Sleep(time.Second)
 }
 
 // requireWaits checks that n sends still wait after an hour, and are stored when there is space.
 func (f *fullDisk) requireWaits(n int) {
 	f.Helper()
-	batontest.AdvanceClock(time.Hour)
+	synctest.Sleep(time.Hour)
 	require.Equal(f, n, f.b.Stats().WaitingSends)
 	before := f.log.TotalLiveBytes()
 	f.free()
@@ -147,7 +146,7 @@ func TestExplicitWaitAppliesToUnansweredSends(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFullDisk(t, func(f *fullDisk) {
 				require.NoError(f, send(attach(f, f.b).sess))
-				batontest.AdvanceClock(time.Hour)
+				synctest.Sleep(time.Hour)
 				require.Zero(f, f.b.Stats().WaitingSends)
 			}, with(explicit))
 		})
@@ -156,7 +155,7 @@ func TestExplicitWaitAppliesToUnansweredSends(t *testing.T) {
 		withFullDisk(t, func(f *fullDisk) {
 			p := attach(f, f.b)
 			require.NoError(f, unansweredSends["send"](p.sess))
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			f.b.SetLimits(0, brokertest.Policies(explicit))
 			requireRefusalAfter(f, p, "", 30*time.Second)
 		})
@@ -165,9 +164,9 @@ func TestExplicitWaitAppliesToUnansweredSends(t *testing.T) {
 
 func requireRefusalAfter(f *fullDisk, c *consumer, receipt string, wait time.Duration) {
 	f.Helper()
-	batontest.AdvanceClock(wait - time.Second)
+	synctest.Sleep(wait - time.Second)
 	require.NoError(f, c.outcomes()[receipt])
-	batontest.AdvanceClock(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	require.ErrorIs(f, c.outcomes()[receipt], broker.ErrFull)
 }
 
@@ -205,7 +204,7 @@ func TestWaitThatHidesAcknowledgementsEnds(t *testing.T) {
 				require.NoError(f, unansweredSends["send"](w.sess))
 				synctest.Wait()
 				w.subscribe(f, "in", broker.Individual, 1)
-				batontest.AdvanceClock(time.Hour)
+				synctest.Sleep(time.Hour)
 				go pause(w.sess)
 				requireRefusalAfter(f, w, "", 30*time.Second)
 				require.Len(f, w.evictions(), 1)
@@ -222,7 +221,7 @@ func TestLargeBodyIsReadOnlyWhenItCanBeAnsweredOrStored(t *testing.T) {
 			began := time.Now()
 			require.NoError(f, attach(f, f.b).sess.AwaitSpace(queueNamed("q"), 1<<20, "", hasReceipt))
 			require.InDelta(f, want, time.Since(began), float64(time.Second))
-			batontest.AdvanceClock(2 * time.Hour)
+			synctest.Sleep(2 * time.Hour)
 		}, func(c *broker.Config) { c.WaitingBytes = 1 << 10 })
 	}
 }
@@ -244,7 +243,7 @@ func TestUnansweredSendWaitsWithoutAPlace(t *testing.T) {
 			}
 		}
 		require.NoError(f, script.sess.Close(false))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Empty(f, script.evictions())
 		require.Contains(f, strings.Join(application.evictions(), ""), "too many connections")
 		f.requireWaits(6)
@@ -297,7 +296,7 @@ func TestUnansweredSendOfAFormerConsumer(t *testing.T) {
 				require.NoError(f, w.sess.Ack(d.Subscription, broker.Ref{Tag: d.Tag}, tx, ""))
 				w.sess.Unsubscribe(d.Subscription)
 				fillList(f, w, unansweredSends["send"])
-				batontest.AdvanceClock(31 * time.Second)
+				synctest.Sleep(31 * time.Second)
 				require.Len(f, w.evictions(), 1)
 				f.free()
 			}, small)
@@ -318,7 +317,7 @@ func TestLargeBodyOfAFormerConsumerWaits(t *testing.T) {
 				began := time.Now()
 				require.NoError(f, w.sess.AwaitSpace(queueNamed("q"), 1<<20, "", false))
 				require.InDelta(f, time.Hour, time.Since(began), float64(time.Second))
-				batontest.AdvanceClock(2 * time.Hour)
+				synctest.Sleep(2 * time.Hour)
 			}, func(c *broker.Config) { c.WaitingBytes = 1 << 10 })
 		})
 	}
@@ -334,7 +333,7 @@ func TestWaitForABacklogStartsAfterTheWaitForTheDisk(t *testing.T) {
 		f.isFull.Store(true)
 		f.b.CheckDisk()
 		attach(f, f.b).sendMany(durableTopic, 1, 10)
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		f.free()
 		require.Equal(f, 1, f.b.Stats().WaitingSends)
 		require.Len(f, slow.drain(f.T), 3)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -39,7 +38,7 @@ func fullStore(t *testing.T, rules string, change func(*broker.Config)) *broker.
 		hostile.send(t, fmt.Sprint("small", i), strings.Repeat("x", 900))
 	}
 	hostile.sess.Abort()
-	batontest.AdvanceClock(time.Second)
+	synctest.Sleep(time.Second)
 	return b
 }
 
@@ -50,7 +49,7 @@ func freeStore(t *testing.T, b *broker.Broker) {
 	d := c.next(t, 1)[0]
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 	require.NoError(t, c.sess.Flush())
-	batontest.AdvanceClock(time.Second)
+	synctest.Sleep(time.Second)
 }
 
 var kilobyteMessage = record.Message{Priority: 4, Body: make([]byte, 1000)}
@@ -124,7 +123,7 @@ func TestUnlimitedWaitRefusesNoSend(t *testing.T) {
 						}
 						done <- err
 					}()
-					batontest.AdvanceClock(2 * time.Minute)
+					synctest.Sleep(2 * time.Minute)
 					require.Empty(t, done, "the session accepted all operations")
 					require.Less(t, b.Stats().WaitingBytes, int64(20_000))
 					freeStore(t, b)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -65,7 +64,7 @@ func TestSendOfAnOpenConnectionDoesNotExceedTheLimit(t *testing.T) {
 		p := attach(t, b)
 		p.sess.SetTransport(&countedPlaces{})
 		require.NoError(t, p.sess.Send(queueNamed("q"), kilobyteMessage, "", ""))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
 		require.Equal(t, 1, b.Stats().WaitingSends)
 	})
@@ -90,7 +89,7 @@ func TestConnectionWithoutAPlaceStaysIfItsWaitEndsInTime(t *testing.T) {
 		synctest.Wait()
 		require.Equal(f, 1, f.b.Stats().WaitingSends)
 		f.free()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(f, 1, f.log.Depth("q"))
 		require.Empty(f, p.evictions())
 	})
@@ -125,9 +124,9 @@ func TestFailedSynchronousSendKeepsTheConnection(t *testing.T) {
 				f := newFullOutput(t, "10s")
 				f.worker.sess.JMS.SetSource(1, true)
 				f.worker.send(t, "out", "blocked")
-				batontest.AdvanceClock(5 * time.Second)
+				synctest.Sleep(5 * time.Second)
 				later(f)
-				batontest.AdvanceClock(6 * time.Second)
+				synctest.Sleep(6 * time.Second)
 				require.ErrorIs(t, f.worker.outcomes()["blocked"], broker.ErrFull)
 				require.Empty(t, f.worker.evictions())
 				require.Equal(t, 1, f.b.Stats().WaitingSends)
@@ -145,7 +144,7 @@ func TestLargeBodyOfAConsumerWaitsWithATimeLimit(t *testing.T) {
 		began := time.Now()
 		require.NoError(f, w.sess.AwaitSpace(queueNamed("q"), 1<<20, "", false))
 		require.InDelta(f, 30*time.Second, time.Since(began), float64(time.Second))
-		batontest.AdvanceClock(2 * time.Hour)
+		synctest.Sleep(2 * time.Hour)
 	}, func(c *broker.Config) { c.WaitingBytes = 1 << 10 })
 }
 
@@ -168,7 +167,7 @@ func TestConsumerThatDoesNotBlockItselfStaysConnected(t *testing.T) {
 			forEachFullLimit(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
 				c := attach(t, b)
 				wait(t, c)
-				batontest.AdvanceClock(2 * time.Minute)
+				synctest.Sleep(2 * time.Minute)
 				require.Positive(t, b.Stats().WaitingSends)
 				require.Empty(t, c.evictions())
 			})
@@ -184,7 +183,7 @@ func TestConsumerWhoseConfirmationWaitsBehindItsSendsIsDisconnected(t *testing.T
 		c.next(t, 1)
 		c.sendMany(queueNamed("q"), 5, 1000)
 		c.send(t, "other", "behind")
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Contains(t, fmt.Sprint(c.evictions()), "wait behind its own sends")
 	})
 }
@@ -196,7 +195,7 @@ func TestSelfBlockedSendWithATimeLimitGetsAllOfIt(t *testing.T) {
 		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: 5 * time.Minute}))
 		c := attach(t, b)
 		c.ackOne(t, "q", func() { c.sendMany(queueNamed("q"), 5, 1000) })
-		batontest.AdvanceClock(4 * time.Minute)
+		synctest.Sleep(4 * time.Minute)
 		require.Positive(t, b.Stats().WaitingSends)
 		require.Empty(t, c.evictions())
 	})
@@ -211,7 +210,7 @@ func TestSelfBlockedSendToTwoQueuesClosesTheConnection(t *testing.T) {
 		}
 		c := attach(t, log.Broker(t, limited(policy.Limits{Messages: 3, Wait: policy.Unlimited})))
 		c.ackOne(t, "q", func() { c.sendMany(append(queueNamed("q"), queueNamed("other")...), 5, 1000) })
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Contains(t, fmt.Sprint(c.evictions()), "wait behind its own sends")
 	})
 }

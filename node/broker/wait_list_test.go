@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -97,11 +96,11 @@ func TestNoAckTakesEffectAfterAFailedSend(t *testing.T) {
 		"timeout after the ack": func(f *fullOutput, acknowledge func(*fullOutput)) {
 			f.worker.send(f, "out", "result")
 			acknowledge(f)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 		},
 		"timeout before the ack": func(f *fullOutput, acknowledge func(*fullOutput)) {
 			f.worker.send(f, "out", "result")
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			acknowledge(f)
 		},
 		"full disk": func(f *fullOutput, acknowledge func(*fullOutput)) {
@@ -119,7 +118,7 @@ func TestNoAckTakesEffectAfterAFailedSend(t *testing.T) {
 			f.worker.send(f, "out", "result")
 			f.worker.sess.JMS.SetSource(1, false)
 			acknowledge(f)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 		},
 	}
 	for failure, fail := range failures {
@@ -147,7 +146,7 @@ func TestJMSCommitGetsNoAnswerAfterAFailedSend(t *testing.T) {
 		f.worker.sendMany(queueNamed("out"), 1, 1) // without a producer window
 		f.worker.sess.JMS.SetSource(0, true)
 		f.commit(1)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.ErrorIs(t, f.worker.outcomes()[""], broker.ErrFull)
 		f.commit(2)
 		require.NotContains(t, f.worker.outcomes(), "commit")
@@ -177,7 +176,7 @@ func TestOtherJMSSessionsOvertakeASynchronousSend(t *testing.T) {
 		f.ack(1)
 		require.Equal(t, []int{2, 1}, []int{f.log.Depth("in"), f.log.Depth("other")})
 
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.ErrorIs(t, f.worker.outcomes()["blocked"], broker.ErrFull)
 		require.Empty(t, f.worker.evictions(), "the exception tells the sender")
 		f.ack(2)
@@ -213,7 +212,7 @@ func TestCommitWithAcksWaitsWithoutTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFullOutput(t, "10s")
 		f.commit(1, "out", "out")
-		batontest.AdvanceClock(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		require.NotContains(t, f.worker.outcomes(), "commit")
 		require.Equal(t, 2, f.b.Stats().WaitingSends)
 		purge(t, f.b, "out")
@@ -271,10 +270,10 @@ func runTransactedWorkers(t *testing.T, send func(*broker.Session, record.Messag
 			synctest.Wait()
 		}
 
-		batontest.AdvanceClock(2 * time.Minute) // beyond the transaction timeout
+		synctest.Sleep(2 * time.Minute) // beyond the transaction timeout
 		for range workers {
 			purge(t, b, "out")
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		synctest.Wait()
 		for i := range workers {
@@ -372,7 +371,7 @@ func TestWaitRestartsWhenTheListAdvances(t *testing.T) {
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1)
 		for i := 1; i <= 5; i++ {
-			batontest.AdvanceClock(8 * time.Second)
+			synctest.Sleep(8 * time.Second)
 			require.Equal(t, fmt.Sprint(i), c.ackNext(t))
 		}
 	})
@@ -485,7 +484,7 @@ func TestWaitingWorkerIsNotStalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFullOutput(t, "unlimited")
 		f.commit(1, "out")
-		batontest.AdvanceClock(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		require.Empty(t, f.b.Admin().Workload().Stalled)
 	})
 }
@@ -539,7 +538,7 @@ func TestWaitingCommitsLeaveMemoryToTheNextStage(t *testing.T) {
 			go work("a", "b", 1)
 			synctest.Wait()
 		}
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		work("b", "c", jobs)
 		synctest.Wait()
 		require.Equal(t, jobs, log.Depth("c"))
@@ -594,7 +593,7 @@ func TestWorkerPassesAnOverfullStore(t *testing.T) {
 				require.NoError(t, p.sess.Send(queueNamed("expires"), m, "", ""))
 			}
 			require.NoError(t, p.sess.Flush())
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			return b
 		},
 	} {

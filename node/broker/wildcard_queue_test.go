@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/deliverytime"
@@ -149,7 +148,7 @@ func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 		c.sendBody(t, "/topic/VirtualTopic.a", "1")
 		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 		c.sess.Unsubscribe(sub)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Empty(t, admin.DurableSubscriptions(), "the inactive group is removed")
 		c.sess.Unsubscribe(c.consumeWhere(t, queue, ""))
 		require.Equal(t, []string{"1@" + dlq}, peek(t, b, "DLQ.>"))
@@ -163,7 +162,7 @@ func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, c.sess.Schedules.Send(pattern(queue), record.Message{Priority: 4}, deliverytime.Plan{Delay: 1000}, "", ""))
 		require.NoError(t, c.sess.Drain())
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.EqualValues(t, 5, admin.DurableSubscriptions()[0].Depth)
 
 		_, err = admin.Move(ctx, queue, "other.>", nil, nil)

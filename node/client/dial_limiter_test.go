@@ -49,8 +49,7 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 			require.NoError(t, err)
 			clients = append(clients, c)
 		}
-		batontest.AdvanceClock(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Less(t, tries.Swap(0), int64(4*many), "each alone would try two dozen times")
 		open.Store(true)
 		since := time.Now()
@@ -65,6 +64,6 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 		for _, c := range clients {
 			require.NoError(t, c.Close())
 		}
-		batontest.AdvanceClock(time.Second) // all dial slots are free again
+		synctest.Sleep(time.Second) // all dial slots are free again
 	})
 }

@@ -2,11 +2,11 @@ package client_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/client"
 	"baton/node/client/clienttest"
@@ -26,9 +26,9 @@ func TestBusyHandlerNeedsOneReconnect(t *testing.T) {
 		}
 		_, err = c.Subscribe(t.Context(), "/queue/q", client.AckIndividual, prefetch, func(*client.Message) { <-t.Context().Done() })
 		require.NoError(t, err)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		broker.ResetConnections()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, 2, c.Connections())
 	})
 }

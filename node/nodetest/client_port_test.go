@@ -2,10 +2,10 @@ package nodetest_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -44,12 +44,12 @@ func TestClientPortOfAFollower(t *testing.T) {
 		c := startWeighted(t)
 		stomp, err := memnet.For(t).Listen(t.Context(), c.NodeConfig("n2").Listen[listener.STOMP])
 		require.NoError(t, err)
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		require.Equal(t, health.Degraded, clusterHealth(c).Condition)
 		require.Contains(t, clusterHealth(c).Reason, "n2 would not serve STOMP")
 		require.ErrorContains(t, c.Transfer("n1", "n2"), "another process uses a client port of n2")
 		stomp.Close()
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		require.Equal(t, health.Healthy, clusterHealth(c).Condition)
 		require.Equal(t, 1, c.CountLogLines("n2", "another process uses a client port"))
 	})
@@ -64,7 +64,7 @@ func TestClientPortOfAFollower(t *testing.T) {
 			c := startWeighted(t)
 			epoch := c.Status("n1").Epoch
 			takeOpenWirePort(t, c, "n2")
-			batontest.AdvanceClock(manyRetries)
+			synctest.Sleep(manyRetries)
 			require.Contains(t, clusterHealth(c).Reason, "n2 would not serve OpenWire")
 			endLeadership(c)
 			require.Equal(t, "n3", c.Healthy())
@@ -91,7 +91,7 @@ func TestLeaderWithoutItsOpenWirePort(t *testing.T) {
 			}
 			c.StartNodes(c.IDs()...)
 			epoch := c.Status(c.Healthy()).Epoch
-			batontest.AdvanceClock(manyRetries)
+			synctest.Sleep(manyRetries)
 			require.Equal(t, epoch, c.Status(c.Healthy()).Epoch)
 		})
 	}
@@ -101,7 +101,7 @@ func TestLeaderWithoutItsOpenWirePort(t *testing.T) {
 		require.NoError(t, c.Transfer("n1", "n2")) // before n2 has checked its ports
 		takeOpenWirePort(t, c, "n1")
 		epoch := c.Status(c.Healthy()).Epoch
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		require.Equal(t, "n3", c.Healthy())
 		require.Equal(t, epoch+1, c.Status("n3").Epoch)
 		awaitOpenWire(t, c)
@@ -118,7 +118,7 @@ func TestNodesOnOneMachineShareClientPorts(t *testing.T) {
 		}})
 		for range 2 {
 			leader := c.Healthy()
-			batontest.AdvanceClock(manyRetries)
+			synctest.Sleep(manyRetries)
 			require.Equal(t, health.Healthy, clusterHealth(c).Condition, clusterHealth(c).Reason)
 			require.NoError(t, c.Transfer(leader, c.Followers(leader)[0]))
 		}

@@ -3,11 +3,11 @@ package nodetest_test
 import (
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -60,7 +60,7 @@ func TestDefaultOpenWirePortInUse(t *testing.T) {
 		taken := takeOpenWirePort(t, c, "n1")
 		c.StartNodes("n1")
 		epoch := c.Status(c.Leader()).Epoch
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		findHealth := func() health.Health {
 			status := c.Status("n1")
 			return health.Find(health.Cluster{Now: status.Now, Nodes: []adminapi.NodeReport{{Node: "n1", Status: &status}}})
@@ -108,7 +108,7 @@ func TestDefaultOpenWirePortInUse(t *testing.T) {
 		require.NoError(t, c.Transfer(second, first))
 		require.Equal(t, first, c.Healthy())
 		taken.Close()
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		require.Empty(t, c.Status(second).ClosedPort)
 		takeOpenWirePort(t, c, second) // a follower does not open the port
 	})
@@ -123,7 +123,7 @@ func TestDefaultOpenWirePortInUse(t *testing.T) {
 		followers := c.Followers(leader)
 		suspendService(c, leader)
 		taken[leader].Close()
-		batontest.AdvanceClock(manyRetries)
+		synctest.Sleep(manyRetries)
 		require.Empty(t, c.Status(leader).ClosedPort)
 		taken[leader] = takeOpenWirePort(t, c, leader) // a suspended leader does not open the port
 

@@ -2,10 +2,10 @@ package nodetest_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/demo/tcpproxy"
 	"baton/node"
@@ -57,7 +57,7 @@ func TestFullLeaderWithoutZooKeeper(t *testing.T) {
 				stop := orders.Produce(1)
 				defer stop()
 
-				batontest.AdvanceClock(6 * nodetest.ElectionTimeout)
+				synctest.Sleep(6 * nodetest.ElectionTimeout)
 				for _, id := range c.Followers(leader) {
 					s := c.Status(id)
 					require.Equal(t, variant.isReplaced, s.Epoch > epoch)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -94,7 +93,7 @@ func crashDuringRecovery(t *testing.T, delay time.Duration, wipe bool) (complete
 	api := adminOf(c, survivor)
 	request := awaitRecoveryPlan(t, c, api, lost)
 	go func() { _, _ = api.Recover(t.Context(), request) }() // the crash may interrupt the request
-	batontest.AdvanceClock(delay)
+	synctest.Sleep(delay)
 	completed = serves()
 	crashHost(c, survivor)
 
@@ -175,7 +174,7 @@ func TestLostNodesReturnWithTheirOldDisks(t *testing.T) {
 			require.NotContains(t, c.AwaitEvent(id, adminapi.KindRefused, nil).Text, "member add", "its certificate is revoked")
 			require.Contains(t, c.AwaitEvent(id, adminapi.KindCorruption, nil).Text, "quarantined")
 		}
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Contains(t, c.Status(survivor).SizeMismatch.Advice, "member add NODE...")
 		require.Equal(t, survivor, c.Leader())
 		require.Equal(t, epoch, c.Status(survivor).Epoch)
@@ -189,7 +188,7 @@ func TestLostNodesReturnWithTheirOldDisks(t *testing.T) {
 			_, err = client.Status(t.Context())
 			require.ErrorContains(t, err, "was revoked")
 		}
-		batontest.AdvanceClock(time.Second) // a certificate holds its time of issue in seconds
+		synctest.Sleep(time.Second) // a certificate holds its time of issue in seconds
 		for _, id := range lost {
 			dirs[id] = certstest.TempDir(t, authority, certs.Node, id, time.Now(), certs.Lifetime)
 		}

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/adminapi"
@@ -35,7 +35,7 @@ func countFlagged(t *testing.T, c *nodetest.Cluster, n int) (flagged int) {
 			flagged += int(min(d.Message.RedeliveryCounter, 1))
 		}
 	}
-	batontest.AdvanceClock(2 * time.Second)
+	synctest.Sleep(2 * time.Second)
 	return flagged
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -60,7 +61,7 @@ func testSecondCluster(t *testing.T, secure bool) {
 	}})
 	lost := []string{"n2", "n3"}
 	c.Healthy()
-	batontest.AdvanceClock(2 * time.Second) // n1 records the addresses
+	synctest.Sleep(2 * time.Second) // n1 records the addresses
 	c.StopAll()
 	c.StartNodes("n1")
 	recoverWithout(t, c, &adminapi.Client{Address: admin["n1"], HTTP: c.HTTP(access)}, lost)
@@ -79,7 +80,7 @@ func testSecondCluster(t *testing.T, secure bool) {
 	require.Contains(t, p.Remedy, "Stop n2 at "+admin["n2"]+" and n3 at "+admin["n3"])
 
 	c.Stop(lost...)
-	batontest.AdvanceClock(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 	require.Nil(t, c.Status("n1").SecondCluster)
 
 	for _, id := range lost {
@@ -90,7 +91,7 @@ func testSecondCluster(t *testing.T, secure bool) {
 	c.ChangeMembers(lost, nil)
 	require.NoError(t, c.Transfer(c.Healthy(), "n2"))
 	c.Healthy()
-	batontest.AdvanceClock(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 	require.Equal(t, 1, c.CountLogLines("n1", "removed nodes serve clients as a second cluster; stop them"))
 	for _, id := range c.IDs() {
 		s := c.Status(id)
@@ -108,7 +109,7 @@ func TestRecoveryDatesItsLossAndAReturningNodeCountsIt(t *testing.T) {
 		survivor := c.Followers(c.Healthy())[0]
 		lost := c.Followers(survivor)
 		orders := c.Traffic("orders")
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		beforeKept := time.Now()
 		orders.Send(3)
 		c.Converged()
@@ -116,7 +117,7 @@ func TestRecoveryDatesItsLossAndAReturningNodeCountsIt(t *testing.T) {
 		beforeLost := time.Now()
 		orders.Send(7)
 		c.Converged()
-		batontest.AdvanceClock(5 * time.Second) // the leader records the positions
+		synctest.Sleep(5 * time.Second) // the leader records the positions
 		stopTogether(t, c, lost)
 		c.StartNodes(survivor)
 		recoverWithout(t, c, adminOf(c, survivor), lost)

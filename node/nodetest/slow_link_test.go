@@ -2,11 +2,11 @@ package nodetest_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node"
 	"baton/node/nodetest"
@@ -49,9 +49,9 @@ func testSlowLinks(t *testing.T, secure bool) {
 	leader := c.Healthy()
 	c.Converged()
 
-	batontest.AdvanceClock(5 * time.Second)
+	synctest.Sleep(5 * time.Second)
 	for range 50 {
-		batontest.AdvanceClock(200 * time.Millisecond)
+		synctest.Sleep(200 * time.Millisecond)
 		for _, id := range c.IDs() {
 			require.Empty(t, c.Status(id).BrokenPaths)
 		}

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 )
@@ -27,14 +27,14 @@ func TestConsumedMessagesDoNotFillASmallerFollower(t *testing.T) {
 		for range 2 * smallDiskOrders / ordersPerRound {
 			orders.Send(ordersPerRound)
 			orders.Drain()
-			batontest.AdvanceClock(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 		}
 		c.Converged()
 		require.Empty(t, c.Events("n3", adminapi.KindSnapshotStarted, adminapi.KindTruncated))
 
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		end := c.Status(leader).Positions.Append
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		require.Equal(t, end, c.Status(leader).Positions.Append, "compaction ends on an idle cluster")
 
 		c.Stop(leader)
@@ -63,7 +63,7 @@ func TestIDsOfSmallMessagesDoNotFillASmallerFollower(t *testing.T) {
 				_, err := conn.Await("MESSAGE")
 				require.NoError(t, err)
 			}
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		c.Converged()
 		require.Empty(t, c.Events("n3", adminapi.KindSnapshotStarted, adminapi.KindTruncated))

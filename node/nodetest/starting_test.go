@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -118,7 +119,7 @@ func TestNodeReportsARebuildAndContinuesItAfterAStop(t *testing.T) {
 		require.NotContains(t, metrics, "baton_position_bytes")
 
 		s.sigterm()
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		close(s.resume)
 		require.ErrorIs(t, <-s.opened, node.ErrStopped)
 
@@ -151,7 +152,7 @@ func TestStopDoesNotWaitForADiskThatHangsDuringTheStart(t *testing.T) {
 		require.ErrorContains(t, <-s.opened, "check the disk")
 		require.False(t, adminapi.AcceptsConnections(t.Context(), memnet.For(t), s.admin))
 		close(s.resume)
-		batontest.AdvanceClock(time.Second) // the node closes its files
+		synctest.Sleep(time.Second) // the node closes its files
 	})
 }
 
@@ -213,7 +214,7 @@ func TestStartingNodeEnforcesLoginsAndRevocations(t *testing.T) {
 
 		revoke("bob")
 		writeUsers("root ann bob")
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		require.Contains(t, answer(clientWith(bob)), "was revoked")
 		require.Contains(t, answer(loginAs("eve", passcode)), "authentication failed")
 		current, err := os.ReadFile(copyPath)

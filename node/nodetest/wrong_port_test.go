@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -55,7 +56,7 @@ func greet(t *testing.T, address string, config *tls.Config, input string, packe
 	}
 	for i := 0; i < len(input); i += packetSize {
 		io.WriteString(nc, input[i:min(i+packetSize, len(input))]) // the node may have closed the connection
-		batontest.AdvanceClock(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 	}
 	io.Copy(io.Discard, nc)
 }
@@ -88,7 +89,7 @@ func TestClientAtWrongPortIsLogged(t *testing.T) {
 				for _, address := range client.addresses {
 					for _, packetSize := range []int{1, 100} {
 						greet(t, address, config, client.input, packetSize)
-						batontest.AdvanceClock(3 * time.Second) // stays below the rate limit
+						synctest.Sleep(3 * time.Second) // stays below the rate limit
 						count++
 						lines := c.LogLines("n1", wrongPortMessage)
 						require.Len(t, lines, count, "%q at %s in packets of %d bytes", client.input, address, packetSize)
@@ -108,7 +109,7 @@ func TestClientAtWrongPortIsLogged(t *testing.T) {
 			c, _ := startWithClientPorts(t, openWireAddress, secure)
 			for range 15 {
 				greet(t, openWireAddress, nil, "GET / HTTP/1.1\r\nUpgrade: websocket\r\n\r\n", 100)
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 			}
 			require.Empty(t, c.Status("n1").History.Symptoms)
 			lines := c.LogLines("n1", wrongPortMessage)
@@ -162,7 +163,7 @@ func TestStrayClientsDoNotFloodTheLog(t *testing.T) {
 		require.Equal(t, linesPerMinute, c.CountLogLines("n1", "TLS connection rejected"))
 		untrusting := &tls.Config{ServerName: "n1", RootCAs: x509.NewCertPool()}
 		greet(t, stompAddress, untrusting, "CONNECT\n\n\x00", 100)
-		batontest.AdvanceClock(time.Second) // the client fails before the node reads its alert
+		synctest.Sleep(time.Second) // the client fails before the node reads its alert
 		require.Equal(t, linesPerMinute+1, c.CountLogLines("n1", "TLS connection rejected"))
 	})
 	memnet.Run(t, "a health check logs nothing", func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/repl/connlimit"
 )
 
@@ -36,7 +35,7 @@ func admit(t *testing.T, table *connlimit.Table, host string, rank connlimit.Ran
 	c.Entry, err = table.Admit(t.Context(), c)
 	require.NoError(t, err)
 	c.SetOwner(rank, host)
-	batontest.AdvanceClock(time.Microsecond)
+	synctest.Sleep(time.Microsecond)
 	return c
 }
 

@@ -115,7 +115,7 @@ func attachToChurn(t *testing.T, withZooKeeper bool, test func(*testing.T, *chur
 		src, err := data.New(cfg)
 		require.NoError(t, err)
 		go func() { _ = src.Run(t.Context(), func(*data.Snapshot) {}) }()
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		test(t, c, src)
 	})
 }
@@ -131,10 +131,10 @@ func TestOnlyReplacedNodeIsRemoved(t *testing.T) {
 	for _, withZooKeeper := range []bool{true, false} {
 		attachToChurn(t, withZooKeeper, func(t *testing.T, c *churnCluster, src *data.Source) {
 			c.change(func() { c.followerUp = false })
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(t, "n2", src.Snapshot().NodeByID("n2").Admin, "a member that is down is still polled")
 			c.change(func() { c.follower = "n3" })
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			require.NotContains(t, nodeIDs(src.Snapshot()), "n2")
 		})
 	}
@@ -149,7 +149,7 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 				c.started = time.Now()
 			})
 			want = append(want, strings.Fields(log)...)
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 		}
 		for _, l := range src.Snapshot().Logs {
 			got = append(got, l.Text)
@@ -161,7 +161,7 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, _ *data.Source) {
 		c.change(func() { c.denyLog, c.logRequests = true, 0 })
-		batontest.AdvanceClock(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		c.change(func() { require.Equal(t, 2, c.logRequests, "one request per node") })
 	})
 }
@@ -181,7 +181,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 					c.log = slices.Repeat([]string{fmt.Sprintf("%050d", node)}, 100)
 				})
 				src.AddEvent("", fmt.Sprintf("%05000d", node))
-				batontest.AdvanceClock(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 			}
 			return runtime.NumGoroutine()
 		}

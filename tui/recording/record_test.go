@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/tui/data"
 	"baton/tui/recording"
 	"baton/tui/tuitest"
@@ -167,7 +166,7 @@ func TestRotationKeepsNewestFrames(t *testing.T) {
 		require.NoError(t, err)
 		for i, s := range sampleSnapshots(frames) {
 			w.Record(s)
-			batontest.AdvanceClock(250 * time.Millisecond)
+			synctest.Sleep(250 * time.Millisecond)
 			st, err := os.Stat(path)
 			require.NoError(t, err)
 			require.Less(t, st.Size(), int64(limit*2/3))
@@ -208,7 +207,7 @@ func TestRotationDoesNotReplaceAnotherFile(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte("another session"), 0o600))
 		for _, s := range sampleSnapshots(50) {
 			w.Record(s)
-			batontest.AdvanceClock(250 * time.Millisecond)
+			synctest.Sleep(250 * time.Millisecond)
 		}
 		require.ErrorContains(t, w.Close(), "another file")
 		text, err := os.ReadFile(path)

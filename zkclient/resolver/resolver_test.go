@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"baton/cmd/batontest"
 )
 
 var (
@@ -105,7 +103,7 @@ func withCache(t *testing.T, test func(t *testing.T, dns *fakeDNS, c *cache, dia
 		c.mu.Lock()
 		clear(c.names) // ends the background lookups
 		c.mu.Unlock()
-		batontest.AdvanceClock(lookupTimeout)
+		synctest.Sleep(lookupTimeout)
 	})
 }
 
@@ -122,16 +120,16 @@ func TestOutageKeepsLastKnownAddresses(t *testing.T) {
 		dns.set(0, nil, "10.0.0.1")
 		dial()
 		dns.set(0, errNotFound)
-		batontest.AdvanceClock(notFoundRetention - time.Minute)
+		synctest.Sleep(notFoundRetention - time.Minute)
 		require.Equal(t, "10.0.0.1:1 after 0s", dial())
 		dns.set(10*time.Second, errTimeout)
-		batontest.AdvanceClock(2 * notFoundRetention)
+		synctest.Sleep(2 * notFoundRetention)
 		require.Equal(t, "10.0.0.1:1 after 0s", dial())
 		r, _ := c.get("mq", refreshInterval)
 		require.Equal(t, errTimeout, r.Err)
 
 		dns.set(0, errNotFound)
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Contains(t, dial(), "no such host after 0s", "a deleted name eventually loses its addresses")
 	})
 }
@@ -145,14 +143,14 @@ func TestAddressChange(t *testing.T) {
 		withCache(t, func(t *testing.T, dns *fakeDNS, _ *cache, dial func() string) {
 			dns.set(0, nil, old)
 			dial()
-			batontest.AdvanceClock(minInterval)
+			synctest.Sleep(minInterval)
 			dns.set(10*time.Millisecond, nil, "10.0.0.2")
 			require.Equal(t, want, dial())
-			batontest.AdvanceClock(11 * time.Millisecond)
+			synctest.Sleep(11 * time.Millisecond)
 			require.Equal(t, "10.0.0.2:1 after 0s", dial())
 
 			dns.set(0, nil, "10.0.0.3")
-			batontest.AdvanceClock(refreshInterval + time.Second)
+			synctest.Sleep(refreshInterval + time.Second)
 			dns.set(time.Minute, errTimeout)
 			require.Equal(t, "10.0.0.3:1 after 0s", dial(), "an unused name is refreshed in the background")
 		})
@@ -165,7 +163,7 @@ func TestDialTriesPreferredAddressFirst(t *testing.T) {
 		dns.set(0, nil, "10.0.0.1")
 		dial()
 		c.prefer("mq", netip.MustParseAddr("10.0.0.2"))
-		batontest.AdvanceClock(2 * refreshInterval)
+		synctest.Sleep(2 * refreshInterval)
 		require.Equal(t, "10.0.0.2:1 after 0s", dial())
 		c.prefer("mq", netip.MustParseAddr("10.0.2.2"))
 		require.Equal(t, "10.0.0.1:1 after 100ms", dial(), "the preferred address does not respond")
@@ -192,19 +190,19 @@ func TestQueriesAndNamesAreBounded(t *testing.T) {
 		dns.set(0, errNotFound)
 		for range 1000 {
 			dial()
-			batontest.AdvanceClock(minInterval / 100)
+			synctest.Sleep(minInterval / 100)
 		}
 		require.Equal(t, 10, dns.queryCount())
 
 		dns.set(0, nil, "10.0.0.1")
 		for i := range 2 * maxNames {
 			c.get(fmt.Sprint("host", i), minInterval)
-			batontest.AdvanceClock(time.Millisecond)
+			synctest.Sleep(time.Millisecond)
 			dial()
 		}
 		require.Equal(t, "10.0.0.1:1 after 0s", dial())
 		before := dns.queryCount()
-		batontest.AdvanceClock(refreshInterval)
+		synctest.Sleep(refreshInterval)
 		require.Equal(t, maxNames, dns.queryCount()-before, "evicted names are not refreshed")
 	})
 }
@@ -249,13 +247,13 @@ func TestPartialResponseKeepsOtherAddressFamily(t *testing.T) {
 		withCache(t, func(t *testing.T, dns *fakeDNS, c *cache, dial func() string) {
 			missing, answered := family[0], family[1]
 			cachedAfter := func(d time.Duration) []netip.Addr {
-				batontest.AdvanceClock(d)
+				synctest.Sleep(d)
 				r, _ := c.get("mq", time.Hour)
 				return r.Addrs
 			}
 			dns.set(0, nil, missing, answered)
 			dial()
-			batontest.AdvanceClock(2 * notFoundRetention)
+			synctest.Sleep(2 * notFoundRetention)
 			dns.set(0, nil, answered)
 			require.Equal(t, parseAddrs(answered, missing), cachedAfter(notFoundRetention-time.Minute))
 			require.Equal(t, parseAddrs(answered), cachedAfter(2*time.Minute), "a deleted record eventually expires")

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/demo/lesson"
 )
 
@@ -56,7 +55,7 @@ func startTalk(t *testing.T, timeout time.Duration) (c *Course, stateAt func(sec
 
 	begun := time.Now()
 	return c, func(second int) string {
-		batontest.AdvanceClock(time.Until(begun.Add(time.Duration(second) * time.Second)))
+		synctest.Sleep(time.Until(begun.Add(time.Duration(second) * time.Second)))
 		switch v := c.View(); {
 		case !v.InProgress():
 			return "end " + v.Failed

@@ -50,23 +50,23 @@ func TestOneSlowListingDelaysNoOtherSample(t *testing.T) {
 		require.Nil(t, before.DiskFree)
 
 		fs.stallsNext.Store(true)
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		require.NoError(t, os.Mkdir(volume, 0o700))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		assert.NotNil(t, s.latestSample().DiskFree, "during the listing")
 
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.NoError(t, os.WriteFile(filepath.Join(storeDir, "new"), make([]byte, 1<<16), 0o600))
-		batontest.AdvanceClock(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		assert.Greater(t, s.latestSample().StoreBytes, before.StoreBytes, "after the listing")
 
 		before = s.latestSample()
 		fs.stallsAll.Store(true)
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		fs.stallsAll.Store(false)
-		batontest.AdvanceClock(time.Minute) // the last slow listing ends
+		synctest.Sleep(time.Minute) // the last slow listing ends
 		require.NoError(t, os.WriteFile(filepath.Join(storeDir, "newer"), make([]byte, 1<<16), 0o600))
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		assert.Greater(t, s.latestSample().StoreBytes, before.StoreBytes, "after many slow listings")
 	})
 }

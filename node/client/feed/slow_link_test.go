@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -90,7 +91,7 @@ func (l slowLink) start(t *testing.T, window int) (*clienttest.Server, *Sender) 
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		conn.Close()
-		batontest.AdvanceClock(time.Hour) // the link finishes its last write
+		synctest.Sleep(time.Hour) // the link finishes its last write
 	})
 	return broker, NewSender(conn, Config{To: queue, Window: window, Timeout: defaultTimeout})
 }

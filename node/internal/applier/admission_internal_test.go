@@ -112,13 +112,11 @@ func TestAdmissionFailsOnlyIfBacklogCannotShrink(t *testing.T) {
 		l := newSlowLeader(t)
 		l.propose(4, laneWork)
 		l.applier.Commit(1) // the store is slow
-		batontest.AdvanceClock(3 * testTimeout)
-		synctest.Wait()
+		synctest.Sleep(3 * testTimeout)
 		require.Empty(t, l.errs)
 
 		l.apply(1) // the second batch is never committed
-		batontest.AdvanceClock(testTimeout)
-		synctest.Wait()
+		synctest.Sleep(testTimeout)
 		require.Len(t, l.admitted, 2)
 		require.Equal(t, []error{ErrStalled, ErrStalled}, l.errs)
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -138,7 +137,7 @@ func TestApplierAppliesAReplacedLog(t *testing.T) {
 			return nil
 		}))
 		a.Commit(100) // the leader repeats the commit position
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		applied, _ := m.Applied()
 		require.EqualValues(t, 100, applied)
 		cancel()

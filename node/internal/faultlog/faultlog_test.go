@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/health"
 	"baton/node/internal/faultlog"
 	"baton/store/vfs"
@@ -23,7 +22,7 @@ func TestCrashesSurviveARestart(t *testing.T) {
 		dir := t.TempDir()
 		restart := func(want int) *faultlog.Log {
 			t.Helper()
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			l := open(dir)
 			crashes, _ := l.Recent()
 			require.Len(t, crashes, want)
@@ -34,7 +33,7 @@ func TestCrashesSurviveARestart(t *testing.T) {
 		restart(1)
 		restart(2).Forget(time.Now().Add(-time.Second))
 		restart(2)
-		batontest.AdvanceClock(health.FaultWindow)
+		synctest.Sleep(health.FaultWindow)
 		restart(1)
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store/record"
@@ -45,8 +44,7 @@ func TestLocalCopyIsSavedEveryTwoSeconds(t *testing.T) {
 		for _, position := range []record.Position{100, 200} {
 			flushed := election.Progress{"n1": {Incarnation: "a", End: record.LogEnd{Epoch: 1, Position: position}}}
 			r.Merge(flushed)
-			batontest.AdvanceClock(2 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(2 * time.Second)
 			require.Equal(t, flushed, znode.ProgressOf(file.Read()))
 		}
 	})

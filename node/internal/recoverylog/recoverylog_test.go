@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -104,11 +103,11 @@ func TestOnlyASilentAddressExpires(t *testing.T) {
 		g.setMembers("n1")
 		l := openLog(t, "n1", vfstest.NewMem(), g)
 		l.Add(adminapi.ForcedRecovery{Epoch: 7, Lost: []string{"n2", "n3"}}, []adminapi.Peer{peer("n2"), peer("n3")})
-		batontest.AdvanceClock(30*24*time.Hour - time.Minute)
+		synctest.Sleep(30*24*time.Hour - time.Minute)
 		require.Len(t, l.RemovedNodes(), 2)
 		l.MarkResponding(peer("n3"))
 		store(t, l)
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, []adminapi.Peer{peer("n3")}, openLog(t, "n1", vfstest.NewMem(), g).RemovedNodes())
 	})
 }

@@ -39,7 +39,7 @@ func start(fsys vfs.FS, dir string) (l *Log, stop func()) {
 // observe reports for some time that a quorum answers.
 func observe(l *Log, d time.Duration, accepting bool) {
 	for range d / observeInterval {
-		batontest.AdvanceClock(observeInterval)
+		synctest.Sleep(observeInterval)
 		l.Observe(Observation{Accepting: accepting, HasQuorum: true, Answered: time.Now()})
 	}
 }
@@ -51,7 +51,7 @@ func TestInterruptionsWithoutAnElection(t *testing.T) {
 		l.StartServing(1)
 		observe(l, time.Second, false) // too short for an outage
 		observe(l, time.Second, true)
-		batontest.AdvanceClock(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		observe(l, time.Second, true)
 		observe(l, 3*time.Second, false)
 		observe(l, time.Second, true)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/adminapi"
 	"baton/repl"
 	"baton/repl/tracker"
@@ -60,7 +59,7 @@ func newPair(t *testing.T) (p *pair, lead func(record.Epoch, time.Duration) bool
 	replication := repl.LeaderStatus{Followers: []repl.FollowerStatus{{Node: "n2", Voter: true, State: tracker.InSync}}}
 	return p, func(epoch record.Epoch, d time.Duration) bool {
 		w.checkPorts(t.Context(), nil, repl.LeaderStatus{})
-		batontest.AdvanceClock(d)
+		synctest.Sleep(d)
 		w.checkPorts(t.Context(), portlessLeader{epoch: epoch}, replication)
 		synctest.Wait()
 		return len(transfers) > 0 && <-transfers == "n2"

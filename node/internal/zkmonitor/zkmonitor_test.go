@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/node/internal/zkmonitor"
 	"baton/node/pkg/sleep"
 	"baton/zkclient"
@@ -79,7 +78,7 @@ func (e *ensemble) run(seconds time.Duration, down ...string) string {
 	e.mu.Lock()
 	e.down = down
 	e.mu.Unlock()
-	batontest.AdvanceClock(seconds * time.Second)
+	synctest.Sleep(seconds * time.Second)
 	var missing []string
 	for _, s := range e.Servers() {
 		if s.Missing {

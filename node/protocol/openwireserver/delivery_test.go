@@ -3,11 +3,11 @@ package openwireserver_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -93,7 +93,7 @@ func TestRefusedSendsAreRecorded(t *testing.T) {
 		s, c := serveAndDial(t)
 		for range 6 {
 			c.wantException("InvalidDestinationException", c.message(queue("a.*"), "x"))
-			batontest.AdvanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 		}
 		x := s.Symptoms()[0]
 		require.Equal(t, []string{"sends", "cannot use the destination"}, []string{x.Operation, x.Details})

@@ -3,6 +3,7 @@ package openwireserver_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -63,7 +64,7 @@ func TestRequestAndReply(t *testing.T) {
 		news.wantAdvisory(reply, 1)
 		answers.wantNoAdvisory() // an unacknowledged request names the second queue
 		requests.closeConsumer(0)
-		advanceClock(12 * time.Second)
+		synctest.Sleep(12 * time.Second)
 		news.wantAdvisory(second, 1)
 	})
 }

@@ -2,6 +2,7 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,7 +28,7 @@ func TestErrorAboutFullTransactionNeedsSilence(t *testing.T) {
 	for name, individualAck := range map[string]bool{"range": false, "individual": true} {
 		memnet.Run(t, name+", commits", func(t *testing.T) {
 			j, in := fillTransaction(t, individualAck)
-			advanceClock(29 * time.Second)
+			synctest.Sleep(29 * time.Second)
 			j.receive(in)
 			j.commit()
 			j.c.waitForErrors()
@@ -42,15 +43,15 @@ func TestErrorAboutFullTransactionNeedsSilence(t *testing.T) {
 		memnet.Run(t, name+", sends and then waits", func(t *testing.T) {
 			j, _ := fillTransaction(t, individualAck)
 			for range 3 {
-				advanceClock(29 * time.Second)
+				synctest.Sleep(29 * time.Second)
 				j.send(1)
 			}
-			advanceClock(29 * time.Second)
+			synctest.Sleep(29 * time.Second)
 			j.c.newJob().send(1) // another session shows no progress of this one
 			j.c.collect()
 			require.Empty(t, j.c.errors)
 
-			advanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			j.c.collect()
 			require.Len(t, j.c.errors, 1)
 			j.c.waitForErrors()

@@ -233,7 +233,7 @@ func (r *scriptRun) run(steps [][]byte) {
 			r.disconnect(c)
 		case actionWait:
 			if len(argument) > 0 {
-				batontest.AdvanceClock(time.Duration(argument[0]) * time.Second / 4)
+				synctest.Sleep(time.Duration(argument[0]) * time.Second / 4)
 			}
 		case actionFailOver:
 			r.server.Close("failover")
@@ -453,8 +453,7 @@ func (r *scriptRun) finish() {
 	synctest.Wait()
 	deadline := time.Now().Add(time.Hour)
 	for len(r.usage()) > 0 && time.Now().Before(deadline) {
-		batontest.AdvanceClock(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 	}
 	require.Empty(r.t, r.usage())
 	require.Zero(r.t, r.server.Stats().Panics)

@@ -123,8 +123,7 @@ func TestTransactionTimeoutReachesTheClient(t *testing.T) {
 func (c *client) stayIdle(d time.Duration) {
 	for range d / time.Second {
 		c.mustRequest(&openwire.SessionInfo{})
-		advanceClock(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 	}
 }
 

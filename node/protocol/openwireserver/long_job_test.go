@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/openwire"
@@ -170,7 +169,7 @@ func TestBreaksThatCount(t *testing.T) {
 	for name, attempt := range map[string]func(*javaWorker){
 		"the client cannot read the message": func(w *javaWorker) {
 			w.open(1, "q", 1000).want("job")
-			batontest.AdvanceClock(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 			w.reconnect()
 		},
 		"each attempt ends after a break": func(w *javaWorker) {

@@ -2,11 +2,11 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/openwire"
 )
@@ -100,9 +100,9 @@ func TestPullConsumerKeepsItsPrefetch(t *testing.T) {
 		"the prefetches arrive late": func(w *javaWorker) {
 			w.restoreTracker(0)
 			w.open(1, "q", 0)
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			w.write(&openwire.KeepAliveInfo{})
-			batontest.AdvanceClock(30 * time.Second)
+			synctest.Sleep(30 * time.Second)
 			w.write(&openwire.ConsumerControl{ConsumerID: openwire.ConsumerID{ConnectionID: w.id.Value, SessionID: -1}, Prefetch: 1000})
 		},
 		"created after the restoration": func(w *javaWorker) {

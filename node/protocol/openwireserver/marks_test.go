@@ -2,6 +2,7 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -43,7 +44,7 @@ func TestPullWaitsForTheMarkOfItsMessage(t *testing.T) {
 			pull := &openwire.MessagePull{ConsumerID: co.info.ConsumerID, Timeout: test.timeout}
 			x.log.Hold()
 			co.c.write(pull)
-			advanceClock(test.commit)
+			synctest.Sleep(test.commit)
 			x.log.Release()
 			co.want("job")
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
@@ -29,7 +28,7 @@ func TestNetworkConnectorIsReportedAtALimitedRate(t *testing.T) {
 			c.negotiateWireFormat("5.17.2")
 			c.write(&openwire.BrokerInfo{BrokerName: "branch", NetworkConnection: true})
 			c.wantClosed()
-			batontest.AdvanceClock(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 		}
 		synctest.Wait()
 		require.Regexp(t, "network connector.*JMS bridge", log.String())

@@ -84,9 +84,6 @@ func (f *failoverClient) receive(co *consumer, texts ...string) (all []*openwire
 	return all
 }
 
-// advanceClock moves the fake clock of a synctest bubble. It takes no real time.
-func advanceClock(d time.Duration) { batontest.AdvanceClock(d) }
-
 func numbers(n int) (texts []string) {
 	for i := range n {
 		texts = append(texts, strconv.Itoa(i))
@@ -144,7 +141,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 						if i < len(old) {
 							require.EqualValues(t, 1, got[0].RedeliveryCounter, "it may be a duplicate")
 						}
-						advanceClock(x.work)
+						synctest.Sleep(x.work)
 						var tx openwire.TransactionID
 						if x.transacted {
 							tx = begin(f.client, int64(i))
@@ -173,7 +170,7 @@ func TestProbingModeEnds(t *testing.T) {
 		for _, text := range numbers(25) {
 			d := co.want(text)[0]
 			f.wantNoFrames()
-			advanceClock(400 * time.Millisecond)
+			synctest.Sleep(400 * time.Millisecond)
 			co.ack(standard, d, d, nil)
 		}
 		start := time.Now()
@@ -189,7 +186,7 @@ func TestFailoverFlagsOnlyDeliveredMessages(t *testing.T) {
 			f := newFailoverClient(t)
 			f.send(queue("q"), "1", "2", "3", "4")
 			f.consume(queue("q"), func(i *openwire.ConsumerInfo) { i.PrefetchSize = 2 }).want("1", "2")
-			advanceClock(2 * time.Second) // the mark falls back to the last delivery
+			synctest.Sleep(2 * time.Second) // the mark falls back to the last delivery
 			f.failOver()
 			co := f.consume(queue("q"), nil)
 			require.EqualValues(t, 1, f.receive(co, "1")[0].RedeliveryCounter)
@@ -213,7 +210,7 @@ func TestRestoredTransactionLeadsToAliases(t *testing.T) {
 		old := f.receive(f.consume(queue("q"), nil), "1", "2")
 		f.failOver()
 		co := f.consume(queue("q"), nil)
-		advanceClock(10 * time.Millisecond)
+		synctest.Sleep(10 * time.Millisecond)
 		begin(f.client, 1)
 		for i, text := range []string{"1", "2"} {
 			d := co.want(text)[0]
@@ -419,7 +416,7 @@ func TestAliasesAcrossTwoFailovers(t *testing.T) {
 			f := newFailoverClient(t)
 			f.send(queue("q"), "1", "2", "3")
 			f.receive(f.consume(queue("q"), nil), "1", "2", "3")
-			advanceClock(time.Second) // broker sequences come from the clock
+			synctest.Sleep(time.Second) // broker sequences come from the clock
 			f.failOver()
 			co := f.consume(queue("q"), nil)
 			x.run(t, f, co, f.receive(co, "1", "2", "3"))
@@ -440,7 +437,7 @@ func TestBusyListenerKeepsTheOrder(t *testing.T) {
 		f.failOver()
 		co := f.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 		f.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 1000})
-		advanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		f.receive(co, texts...)
 	})
 }

@@ -3,6 +3,7 @@ package openwireserver_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -35,12 +36,12 @@ func TestRejectedReplyIsDeadLetteredOnlyWithoutLogins(t *testing.T) {
 			late.Expiration = time.Now().Add(time.Second).UnixMilli()
 			responder.mustRequest(late)
 			responder.send(inbox, "rejected")
-			advanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 
 			co := owner.consume(inbox, nil)
 			d := co.want("rejected")[0]
 			co.ack(poison, d, d, nil)
-			advanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			require.Equal(t, test.letters, x.log.Depth("DLQ"))
 			require.EqualValues(t, 2-test.letters, x.broker.Stats().Dropped)
 			require.Zero(t, x.broker.Stats().MemoryBytes)
@@ -63,7 +64,7 @@ func TestRejectedRepliesWaitInBoundedMemory(t *testing.T) {
 		require.Less(t, x.broker.Stats().MemoryBytes, int64(600_000))
 
 		x.log.FailProposals(nil)
-		advanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		require.Zero(t, x.broker.Stats().MemoryBytes)
 		require.Equal(t, 200, x.log.Depth("DLQ")+int(x.broker.Stats().Dropped))
 	})

@@ -2,6 +2,7 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -81,7 +82,7 @@ func TestReplyToMissingDestinationIsConfirmedAndCounted(t *testing.T) {
 		}
 		require.Less(t, time.Since(began), time.Second)
 
-		advanceClock(12 * time.Second)
+		synctest.Sleep(12 * time.Second)
 		require.Equal(t, len(missing), x.log.Depth("audit"))
 		require.Equal(t, 2, x.log.Depth("requests"))
 		require.Zero(t, x.log.Depth("DLQ"))
@@ -97,7 +98,7 @@ func TestRequesterReceivesKeptReplyAfterFailover(t *testing.T) {
 		for _, operation := range []int8{prepare, commit} {
 			require.IsType(t, &openwire.IntegerResponse{}, finish(x.responder, branch, operation))
 		}
-		advanceClock(9 * time.Second)
+		synctest.Sleep(9 * time.Second)
 		requester := dial(t, x.address, asReconnect(x.requester))
 		requester.mustRequest(&openwire.DestinationInfo{Destination: x.jmsQueue})
 		requester.consume(x.jmsQueue, nil).want("reply", "xa")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -477,7 +478,7 @@ func TestInactivityTimeoutStartsAfterInitialDelay(t *testing.T) {
 					}),
 			})
 			c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
-			advanceClock(11 * time.Second)
+			synctest.Sleep(11 * time.Second)
 			c.mustRequest(&openwire.SessionInfo{})
 			began := time.Now()
 			c.wantClosed()
@@ -491,12 +492,12 @@ func TestKeepAlivesExtendConnectTimeout(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := dialWithFormat(t, wireFormatInfo(0))
 		for range 10 {
-			advanceClock(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			c.write(&openwire.KeepAliveInfo{})
 		}
 		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 		c.write(&openwire.KeepAliveInfo{})
-		advanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		c.mustRequest(&openwire.SessionInfo{})
 	})
 }

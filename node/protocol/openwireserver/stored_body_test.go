@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -38,7 +39,7 @@ func TestPausedConsumersShareTheOutputMemory(t *testing.T) {
 				contents[co] = m.Content
 				producer.mustRequest(m)
 			}
-			advanceClock(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			require.Zero(t, s.Stats().OutputWaiting)
 			require.Equal(t, consumers+1, s.Stats().Connections)
 

@@ -203,7 +203,7 @@ func (j *randomJob) finishCommit() (done bool) {
 	j.hasError = j.keepsLimits && len(j.c.errors) > 0
 	j.isPrepared = false
 	if j.decide() == 0 {
-		batontest.AdvanceClock(time.Second) // a throttled consumer retries
+		synctest.Sleep(time.Second) // a throttled consumer retries
 	}
 	return !slices.ContainsFunc(j.sources, func(source *jobSource) bool { return source.remaining > 0 })
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/pkg/sleep"
@@ -101,7 +100,7 @@ func (p *windowedProducer) send(size int) bool {
 		}
 	}
 	p.add(size, 0)
-	batontest.AdvanceClock(p.latency)
+	synctest.Sleep(p.latency)
 	p.c.write(p.c.message(queue("q"), strings.Repeat("x", size-1024-4)))
 	return true
 }
@@ -110,7 +109,7 @@ func (p *windowedProducer) send(size int) bool {
 func (p *windowedProducer) idle(d time.Duration) {
 	for ; d >= 0; d -= 10 * time.Second {
 		p.c.write(&openwire.KeepAliveInfo{})
-		batontest.AdvanceClock(min(d, 10*time.Second))
+		synctest.Sleep(min(d, 10*time.Second))
 	}
 }
 
@@ -118,7 +117,7 @@ func (p *windowedProducer) idle(d time.Duration) {
 func (p *windowedProducer) mustSend(n, size int) {
 	for i := range n {
 		require.True(p.s.t, p.send(size), "send %d hangs", i)
-		batontest.AdvanceClock(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 	}
 }
 
@@ -150,7 +149,7 @@ func TestReconnectKeepsTheProducerWindow(t *testing.T) {
 			p.reconnect(true)
 			p.idle(test.idle)
 			p.mustSend(1000, smallSend)
-			batontest.AdvanceClock(10 * time.Millisecond)
+			synctest.Sleep(10 * time.Millisecond)
 			require.Less(t, p.add(0, 0), testWindow, "the producer still depends on probes")
 			n := p.measureWindow(smallSend)
 			require.Positive(t, n)
@@ -210,7 +209,7 @@ func TestProducerOfLargeMessagesContinuesSoon(t *testing.T) {
 				p.mustSend(1, size)
 				require.Less(t, time.Since(began), 2*time.Second+test.latency)
 			}
-			batontest.AdvanceClock(200 * time.Millisecond) // the last answer arrives, and no probe follows yet
+			synctest.Sleep(200 * time.Millisecond) // the last answer arrives, and no probe follows yet
 			require.Equal(t, 1, p.measureWindow(size))
 		})
 	}
@@ -270,7 +269,7 @@ func TestReconnectResetsTheWindowOfOtherClients(t *testing.T) {
 		c.early = nil
 		c.write(&openwire.ProducerInfo{ProducerID: c.message(queue("q"), "").ProducerID, WindowSize: testWindow})
 		require.GreaterOrEqual(t, c.next().(*openwire.ProducerAck).Size, int32(testWindow+lastMessage))
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		c.wantNoFrames()
 	})
 }

@@ -59,14 +59,14 @@ func TestAnnouncedSizeIsNotTrusted(t *testing.T) {
 			require.GreaterOrEqual(t, reserved, int64(0), head)
 			require.LessOrEqual(t, reserved, int64(messageMax), head)
 			if command == "SEND" {
-				batontest.AdvanceClock(10 * time.Second)
+				synctest.Sleep(10 * time.Second)
 			}
 			require.Zero(t, b.Stats().WaitingBytes, head)
 
 			other := dialRaw(t, address)
 			other.connect("1.2")
 			other.writeInBackground(numberedSends(50, 10_000), func() {})
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			require.Equal(t, 50, log.Depth("q"), "the store has space\n%s", head)
 		})
 	}

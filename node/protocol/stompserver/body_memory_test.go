@@ -119,7 +119,7 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 			go c.sendSlowly(500*time.Millisecond, 1)
 			slow = append(slow, c)
 		}
-		batontest.AdvanceClock(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		require.EqualValues(t, 4*largeBody, s.Stats().BodyBytes)
 		c := dialRaw(t, address)
 		c.connect("1.2")
@@ -150,7 +150,7 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 		for _, c := range slow {
 			c.Socket.Close()
 		}
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Zero(t, s.Stats().BodyBytes)
 	})
 }
@@ -193,7 +193,7 @@ func TestBodyMemoryWaitHasNoTimeLimit(t *testing.T) {
 		require.Equal(t, 1, s.Stats().BodyWaiting)
 		s.Abort("end of test")
 		synctest.Wait()
-		batontest.AdvanceClock(time.Second) // let the slow senders notice the closed sockets
+		synctest.Sleep(time.Second) // let the slow senders notice the closed sockets
 		require.Equal(t, connector.Stats{}, connector.Stats{
 			BodyBytes:   s.Stats().BodyBytes,
 			BodyWaiting: s.Stats().BodyWaiting,

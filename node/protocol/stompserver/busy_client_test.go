@@ -64,7 +64,7 @@ func TestBusyConsumerStaysConnected(t *testing.T) {
 		c := connect()
 		body := c.publishLarge("q", 3)
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:auto")
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		c.wantBodies(body, body, body)
 	})
 }
@@ -101,12 +101,11 @@ func TestHeartbeatsAreCheckedWhileOutputIsBlocked(t *testing.T) {
 		body := other.publishLarge("q", 1)
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:client")
 		for range 100 {
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			c.raw("\n")
 		}
 		require.Equal(t, 2, s.Stats().Connections)
-		batontest.AdvanceClock(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		require.Equal(t, 1, s.Stats().Connections)
 		other.subscribe("q", "client")
 		require.Equal(t, "true", other.wantBodies(body)[0].Get("redelivered"))
@@ -121,7 +120,7 @@ func TestDisconnectWaitsForBusyConsumer(t *testing.T) {
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:auto")
 		synctest.Wait()
 		c.frame("DISCONNECT", "receipt:bye")
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		c.raw("\n")
 		c.wantBodies(body)
 		c.wantReceipt("bye")
@@ -147,12 +146,10 @@ func TestCloseWaitsForOutputInKernel(t *testing.T) {
 		c.connect("1.2")
 		state.Store(&connector.TCPState{Pending: true})
 		c.frame("DISCONNECT")
-		batontest.AdvanceClock(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		require.Equal(t, 1, s.Stats().Connections)
 		state.Store(&connector.TCPState{})
-		batontest.AdvanceClock(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
 }
@@ -180,11 +177,10 @@ func TestUnreachableHostIsDisconnected(t *testing.T) {
 			if !x.state.Pending {
 				c.wantBodies("1")
 			}
-			batontest.AdvanceClock(10 * time.Minute)
+			synctest.Sleep(10 * time.Minute)
 			require.Equal(t, 1, s.Stats().Connections)
 			state.Store(&x.state)
-			batontest.AdvanceClock(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			require.Equal(t, x.connected, s.Stats().Connections == 1)
 			if !x.connected {
 				c = dialRaw(t, address)
@@ -243,7 +239,7 @@ func TestClientMustReadBeforeLogin(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, address := startUnbuffered(t)
 		dialRaw(t, address).frame("NONSENSE")
-		batontest.AdvanceClock(31 * time.Second)
+		synctest.Sleep(31 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
 }
@@ -329,7 +325,7 @@ func TestBusyProducerReceivesHeartbeats(t *testing.T) {
 		for range 5 {
 			for range 10 {
 				p.raw("SEND\ndestination:/topic/events\n\nx\x00")
-				batontest.AdvanceClock(100 * time.Millisecond)
+				synctest.Sleep(100 * time.Millisecond)
 			}
 			require.NoError(t, p.Socket.SetReadDeadline(time.Now().Add(time.Millisecond)))
 			beat := make([]byte, 1)

@@ -73,7 +73,7 @@ func TestHeartBeats(t *testing.T) {
 		c := dialRaw(t, address)
 		require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
 		for range 10 { // each heartbeat is late, but within the grace period
-			batontest.AdvanceClock(1900 * time.Millisecond)
+			synctest.Sleep(1900 * time.Millisecond)
 			c.raw("\n")
 		}
 		begin := time.Now()
@@ -92,7 +92,7 @@ func TestHeartBeats(t *testing.T) {
 		_, address := startUnbuffered(t)
 		c := dialRaw(t, address)
 		c.connect("1.2")
-		batontest.AdvanceClock(24 * time.Hour)
+		synctest.Sleep(24 * time.Hour)
 		c.publish("q", "1")
 	})
 }
@@ -144,7 +144,7 @@ func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 		p.publish("r", "2")
 		other.wantBodies("2")
 		require.Less(t, time.Since(begin), time.Second)
-		batontest.AdvanceClock(31 * time.Second)
+		synctest.Sleep(31 * time.Second)
 		slow.wantClosed()
 		other.subscribe("q", "client")
 		require.Equal(t, "true", other.wantBodies("1")[0].Get("redelivered"))

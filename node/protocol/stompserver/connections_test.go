@@ -3,11 +3,11 @@ package stompserver_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/adminapi"
 	"baton/node/broker/brokertest"
@@ -122,7 +122,7 @@ func TestBlockIsListedUntilItEnds(t *testing.T) {
 		dial(t, address, "1.2", "login:app")
 
 		require.NoError(t, s.Disconnect(list[3].ID, time.Second))
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		_, err = s.Unblock(list[3].ID)
 		require.ErrorIs(t, err, connector.ErrNoBlock)
 		require.Empty(t, s.Blocks())
@@ -241,7 +241,7 @@ func TestConnectionIDsOfAnEarlierServerAreUnknown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		earlier, address := startServer(t, brokertest.NewLog())
 		dial(t, address, "1.2")
-		batontest.AdvanceClock(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 		id := earlier.Connections("")[0].ID
 		later, address := startServer(t, brokertest.NewLog())
 		dial(t, address, "1.2")

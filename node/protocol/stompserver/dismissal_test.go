@@ -4,11 +4,11 @@ import (
 	"crypto/tls"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -54,12 +54,12 @@ func TestPausedSubscriberReadsWhyItWasDisconnected(t *testing.T) {
 		t.Run(transport, func(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				x := newDismissalTest(t, transport)
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				dial(t, x.address, "1.2", "client-id:slow")
 				x.other.listen("1", "/queue/work")
 				x.other.wantBodies("job")
 
-				batontest.AdvanceClock(9 * time.Minute)
+				synctest.Sleep(9 * time.Minute)
 				x.slow.send("work", "sent before the error was read")
 				x.other.wantBodies("sent before the error was read")
 				for {
@@ -78,7 +78,7 @@ func TestPausedSubscriberReadsWhyItWasDisconnected(t *testing.T) {
 
 func TestDismissedConnectionEnds(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, *dismissalTest){
-		"the timeout expires": func(*testing.T, *dismissalTest) { batontest.AdvanceClock(10 * time.Minute) },
+		"the timeout expires": func(*testing.T, *dismissalTest) { synctest.Sleep(10 * time.Minute) },
 		"the client closes":   func(_ *testing.T, x *dismissalTest) { x.slow.Socket.Close() },
 		"an operator disconnects": func(t *testing.T, x *dismissalTest) {
 			require.NoError(t, x.server.Disconnect(x.server.Connections("")[0].ID, 0))
@@ -87,10 +87,10 @@ func TestDismissedConnectionEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				x := newDismissalTest(t, "TCP")
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				require.Equal(t, 2, x.server.Stats().Connections)
 				end(t, x)
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				require.Equal(t, 1, x.server.Stats().Connections)
 			})
 		})
@@ -116,13 +116,13 @@ func TestDismissalReturnsTheInputOfAnOpenTransaction(t *testing.T) {
 		for range 400 {
 			other.post("/topic/t", strings.Repeat("x", 20_000))
 		}
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		other.listen("1", "/queue/work")
 		other.wantBodies("job")
 
 		slow.frame("COMMIT", "transaction:producer")
 		slow.frame("COMMIT", "transaction:worker")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, 1, log.Depth("out"), "only the transaction without an acknowledgement can commit")
 	})
 }

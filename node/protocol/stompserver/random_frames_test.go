@@ -92,7 +92,7 @@ func FuzzFrames(f *testing.F) {
 				c.write(strings.ReplaceAll(frame, latestAck, c.ack.Load().(string)))
 				synctest.Wait()
 			}
-			batontest.AdvanceClock(3 * time.Second) // let scheduled messages become due
+			synctest.Sleep(3 * time.Second) // let scheduled messages become due
 			c.nc.Close()
 			end()
 			x.end(t)
@@ -118,7 +118,7 @@ func (x *randomRun) run(t *testing.T) {
 		for range 4 {
 			x.lead(t)
 			// synctest's clock ends in the year 2262.
-			batontest.AdvanceClock(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour))
+			synctest.Sleep(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour))
 		}
 		x.end(t)
 	})
@@ -145,7 +145,7 @@ func (x *randomRun) lead(t *testing.T) {
 		case x.rng.IntN(60) == 0:
 			c.nc.Close()
 		case x.rng.IntN(20) == 0:
-			batontest.AdvanceClock(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
+			synctest.Sleep(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
 		case x.rng.IntN(10) == 0:
 			x.operate(b)
 		case !c.write(x.frame(c)):

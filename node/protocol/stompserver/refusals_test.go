@@ -6,11 +6,11 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
@@ -74,7 +74,7 @@ func TestRefusalsAreRecorded(t *testing.T) {
 				c := dialRaw(t, address)
 				test.attempt(c)
 				c.Close()
-				batontest.AdvanceClock(3 * time.Second)
+				synctest.Sleep(3 * time.Second)
 			}
 			got := ""
 			for _, x := range s.Symptoms() {
@@ -103,7 +103,7 @@ func TestChurnIsRecorded(t *testing.T) {
 			c := dialRaw(t, address)
 			c.connect("1.2", "client-id:shop")
 			c.Close()
-			batontest.AdvanceClock(250 * time.Millisecond)
+			synctest.Sleep(250 * time.Millisecond)
 			require.Less(t, connections, 140)
 		}
 		require.Equal(t, "shop at 127.0.0.1", s.Symptoms()[0].Client)

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
@@ -30,7 +30,7 @@ func TestExpiryHeader(t *testing.T) {
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
 		f := c.wantBodies("true")[0]
 		require.Equal(t, expires, f.Get("expires"))
-		batontest.AdvanceClock(time.Minute + time.Second)
+		synctest.Sleep(time.Minute + time.Second)
 		c.ack(f)
 		f = c.wantBodies("for ever")[0]
 		require.Equal(t, "0", f.Get("expires"))
@@ -152,7 +152,7 @@ func TestSchedulerManagement(t *testing.T) {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}
-		batontest.AdvanceClock(3*time.Hour + time.Minute) // the clock starts at midnight, so all removed messages would be due
+		synctest.Sleep(3*time.Hour + time.Minute) // the clock starts at midnight, so all removed messages would be due
 		require.Zero(t, log.Depth("q"))
 	})
 }

@@ -112,7 +112,7 @@ func TestUnloadedBodiesLeaveTheHeap(t *testing.T) {
 		for _, c := range clients {
 			c.consume("q")
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, slow, s.Stats().Connections)
 		require.Zero(t, s.Stats().OutputWaiting)
 		heap.RequireGrowthBelow(slow*budgetMessage/2, "stalled consumers")
@@ -131,7 +131,7 @@ func TestFailedReloadRequeuesTheMessage(t *testing.T) {
 			clients[i].send(queue, strings.Repeat(queue, budgetMessage/len(queue))) // equal bodies would share memory
 			clients[i].consume(queue)
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 
 		log.FailReads(errors.New("input/output error"), nil)
 		failed := slices.IndexFunc(clients, func(c *client) bool { // some clients still have their bodies
@@ -158,7 +158,7 @@ func TestStalledSubscribersAreEvictedUnderMemoryPressure(t *testing.T) {
 			c.raw("SEND\ndestination:" + topic + "\n\n" + strings.Repeat("x", budgetMessage) + "\x00")
 		}
 		fillQueue(t, address, "q", 3)
-		batontest.AdvanceClock(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		require.Zero(t, s.Stats().OutputWaiting)
 
 		dial(t, address, "1.2").consumeAll(t, "q", 3)

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/auth/certs"
@@ -180,7 +180,7 @@ func TestStalledTLSClient(t *testing.T) {
 			}
 			before := writes.Load()
 			c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
-			batontest.AdvanceClock(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			require.Less(t, writes.Load()-before, int64(30))
 			if reads {
 				for range 5 {
@@ -188,7 +188,7 @@ func TestStalledTLSClient(t *testing.T) {
 				}
 				return
 			}
-			batontest.AdvanceClock(11 * time.Second)
+			synctest.Sleep(11 * time.Second)
 			require.Zero(t, s.Stats().Connections)
 		})
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -26,7 +25,7 @@ func TestTransactionSurvivesAReplyToADeletedQueue(t *testing.T) {
 		responder.connect("1.2")
 		replyTo := openRequest(requester, responder)
 		requester.Socket.Close()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 
 		responder.frame("BEGIN", "transaction:t")
 		responder.frame("SEND", "transaction:t", "destination:"+replyTo)
@@ -341,7 +340,7 @@ func TestTransactionTimeout(t *testing.T) {
 		c.frame("BEGIN", "transaction:t")
 		c.ack(f, "transaction:t", "receipt:a")
 		c.wantReceipt("a")
-		batontest.AdvanceClock(10*time.Minute + time.Second)
+		synctest.Sleep(10*time.Minute + time.Second)
 		c.wantBodies("1")
 		c.frame("COMMIT", "transaction:t")
 		c.wantError("timed out after 10m")
@@ -398,7 +397,7 @@ func TestRetryAfterTimeoutDoesNotCoverPrefetchedMessages(t *testing.T) {
 		c.frame("BEGIN", "transaction:t")
 		ack(got[0], "transaction:t", "receipt:a")
 		c.wantReceipt("a")
-		batontest.AdvanceClock(10*time.Minute + time.Second)
+		synctest.Sleep(10*time.Minute + time.Second)
 		redelivery := c.wantBodies("1")[0]
 		c.frame("COMMIT", "transaction:t")
 		c.wantError("timed out")

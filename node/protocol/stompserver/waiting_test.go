@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
@@ -84,7 +83,7 @@ func TestWaitingSendsOutliveTheirConnection(t *testing.T) {
 			p := dialRaw(t, address)
 			p.connect("1.2", "heart-beat:1000,1000")
 			p.writeInBackground(numberedSends(10, 1)+c.last, func() { p.Socket.Close() })
-			batontest.AdvanceClock(10 * time.Minute)
+			synctest.Sleep(10 * time.Minute)
 			wantNumbered(t, address, 10)
 		})
 	}
@@ -145,7 +144,7 @@ func TestBrokenWaitingConnectionReturnsItsMessages(t *testing.T) {
 		p.want("MESSAGE")
 		synctest.Wait()
 		p.Socket.Close()
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		wantNumbered(t, address, 4)
 	})
 }
@@ -157,7 +156,7 @@ func TestWaitingConnectionLeavesBodyMemoryToOthers(t *testing.T) {
 		p := dialRaw(t, address)
 		p.connect("1.2")
 		p.writeInBackground(numberedSends(8, largeBody), func() {})
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Zero(t, s.Stats().BodyBytes)
 		wantNumbered(t, address, 8)
 	})
@@ -196,7 +195,7 @@ func TestClosedWaitingConnectionReleasesItsPlace(t *testing.T) {
 			p.raw(numberedSends(3, 1) + last)
 			p.Socket.Close()
 			dialRaw(t, address).connect("1.2", "client-id:billing")
-			batontest.AdvanceClock(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			require.Equal(t, 1, s.Stats().Connections)
 			wantNumbered(t, address, 3)
 		})
@@ -231,7 +230,7 @@ func TestWaitingProducersLeavePlacesForConsumers(t *testing.T) {
 			refused.connect("1.2")
 			refused.send("q", "refused", "receipt:r")
 			require.Contains(t, refused.want("ERROR").Get("message"), "the limit is set by "+name)
-			batontest.AdvanceClock(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			dialRaw(t, address).connect("1.2")
 		})
 	}

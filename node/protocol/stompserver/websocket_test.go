@@ -12,7 +12,6 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/auth"
 	"baton/node/auth/certs"
@@ -246,10 +245,10 @@ func TestWebSocketConnectTimeout(t *testing.T) {
 			c := dialRaw(t, address)
 			c.raw(x.first)
 			for range 5 {
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 				c.raw(x.repeated)
 			}
-			batontest.AdvanceClock(time.Second)
+			synctest.Sleep(time.Second)
 			require.Zero(t, s.Stats().Connections, name)
 		})
 	}
@@ -274,7 +273,7 @@ func TestWebSocketHeartbeats(t *testing.T) {
 			require.Equal(t, "\n", c.wantMessage(websocket.MessageText))
 			c.raw("\n")
 		}
-		batontest.AdvanceClock(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
 }
@@ -288,7 +287,7 @@ func TestWebSocketSlowLargeMessage(t *testing.T) {
 		c.connect("1.2")
 		half := strings.Repeat("x", 100<<10)
 		c.raw(fmt.Sprintf("SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:%d\n\n%s", 2*len(half), half))
-		batontest.AdvanceClock(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		require.Positive(t, s.Stats().BodyBytes)
 		c.raw(half + "\x00")
 		c.wantReceipt("r")
@@ -320,7 +319,7 @@ func TestWebSocketMinimumUploadRate(t *testing.T) {
 			synctest.Wait()
 			for i := 0; i < 20 && s.Stats().BodyWaiting > 0; i++ {
 				_ = socket.WriteRaw(strings.Repeat(x.repeated, 600)) // 75 KiB; fails after the eviction
-				batontest.AdvanceClock(time.Second)
+				synctest.Sleep(time.Second)
 			}
 			require.Equal(t, x.evicted, s.Stats().BodyWaiting == 0, name)
 		})
@@ -352,9 +351,9 @@ func TestWebSocketSlowReader(t *testing.T) {
 		c.connect("1.2")
 		c.publish("q", "unread")
 		c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
-		batontest.AdvanceClock(29 * time.Second)
+		synctest.Sleep(29 * time.Second)
 		require.Equal(t, 1, s.Stats().Connections)
-		batontest.AdvanceClock(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 
 		next := upgrade(dialRaw(t, address))
