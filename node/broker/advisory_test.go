@@ -251,7 +251,7 @@ func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 10)
 		attach(t, b).useQueue(t, "q")
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 		require.Empty(t, queueNames(b))
 	})
@@ -274,11 +274,11 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 
 		closeProducer := b.AddProducer(q)
 		c.useQueue(t, "q")
-		batontest.AdvanceClock(time.Hour + 30*time.Second)
+		synctest.Sleep(time.Hour + 30*time.Second)
 		closeProducer()
-		batontest.AdvanceClock(59 * time.Second)
+		synctest.Sleep(59 * time.Second)
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t), "the inactive timeout starts when the producer closes")
-		batontest.AdvanceClock(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 
 		defer b.AddProducer(q)()
@@ -290,6 +290,7 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 }
 
 func TestAdvisoryConsumersShareTheListOfDestinations(t *testing.T) {
+	batontest.Exhaustive(t, "measures the process's heap")
 	synctest.Test(t, func(t *testing.T) {
 		const queues, consumers = 4000, 100
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Watchers = consumers })
@@ -297,12 +298,12 @@ func TestAdvisoryConsumersShareTheListOfDestinations(t *testing.T) {
 		for i := range queues {
 			c.publish(t, fmt.Sprint("q", i), i, i)
 		}
-		before := liveHeap()
+		heap := batontest.MeasureHeap(t)
 		for range consumers {
 			c.subscribeTo(t, allAdvisories, 0)
 		}
 		synctest.Wait()
-		require.Less(t, liveHeap()-before, int64(consumers*80<<10))
+		heap.RequireGrowthBelow(consumers*80<<10, "advisory consumers")
 	})
 }
 

@@ -116,7 +116,7 @@ func attachToChurn(t *testing.T, withZooKeeper bool, test func(*testing.T, *chur
 		src, err := data.New(cfg)
 		require.NoError(t, err)
 		go func() { _ = src.Run(t.Context(), func(*data.Snapshot) {}) }()
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		test(t, c, src)
 	})
 }
@@ -132,10 +132,10 @@ func TestOnlyReplacedNodeIsRemoved(t *testing.T) {
 	for _, withZooKeeper := range []bool{true, false} {
 		attachToChurn(t, withZooKeeper, func(t *testing.T, c *churnCluster, src *data.Source) {
 			c.change(func() { c.followerUp = false })
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			require.Equal(t, "n2", src.Snapshot().NodeByID("n2").Admin, "a member that is down is still polled")
 			c.change(func() { c.follower = "n3" })
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			require.NotContains(t, nodeIDs(src.Snapshot()), "n2")
 		})
 	}
@@ -150,7 +150,7 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 				c.started = time.Now()
 			})
 			want = append(want, strings.Fields(log)...)
-			batontest.AdvanceClock(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 		}
 		for _, l := range src.Snapshot().Logs {
 			got = append(got, l.Text)
@@ -162,19 +162,19 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, _ *data.Source) {
 		c.change(func() { c.denyLog, c.logRequests = true, 0 })
-		batontest.AdvanceClock(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		c.change(func() { require.Equal(t, 2, c.logRequests, "one request per node") })
 	})
 }
 
 // sampledNameBytes returns the size of the queue names in a history. It is bounded, but rises and falls with each compaction.
-func sampledNameBytes(t *testing.T, h history.History) (size uint64) {
+func sampledNameBytes(t *testing.T, h history.History) (size int64) {
 	require.LessOrEqual(t, len(h), history.SamplesMax)
 	seen := map[string]bool{}
 	for _, sample := range h {
 		for _, q := range sample.Queues {
 			if !seen[q.Name] {
-				size += uint64(len(q.Name))
+				size += int64(len(q.Name))
 			}
 			seen[q.Name] = true
 		}
@@ -188,7 +188,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 	batontest.Long(t, "simulates a long run")
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
 		node := 2
-		churn := func(d time.Duration) (heap uint64, goroutines int) {
+		churn := func(d time.Duration) (goroutines int) {
 			for range d / (20 * time.Second) {
 				node++
 				c.change(func() {
@@ -197,18 +197,17 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 					c.log = slices.Repeat([]string{fmt.Sprintf("%050d", node)}, 100)
 				})
 				src.AddEvent("", fmt.Sprintf("%05000d", node))
-				batontest.AdvanceClock(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 			}
-			var stats runtime.MemStats
-			runtime.GC()
-			runtime.ReadMemStats(&stats)
-			return stats.HeapAlloc - sampledNameBytes(t, src.Snapshot().History), runtime.NumGoroutine()
+			return runtime.NumGoroutine()
 		}
 		const period = 100 * 20 * time.Second // the log buffer and the event buffer are trimmed twice per period
-		heap, goroutines := churn(period)
-		laterHeap, laterGoroutines := churn(4 * period) // ends at a similar point between two trims of the buffers
+		goroutines := churn(period)
+		names := sampledNameBytes(t, src.Snapshot().History)
+		heap := batontest.MeasureHeap(t)
+		laterGoroutines := churn(4 * period) // ends at a similar point between two trims of the buffers
 		require.Equal(t, []string{"n1", fmt.Sprint("n", node)}, nodeIDs(src.Snapshot()))
 		require.LessOrEqual(t, laterGoroutines, goroutines)
-		require.Less(t, laterHeap, heap+1<<20)
+		heap.RequireGrowthBelow(1<<20+sampledNameBytes(t, src.Snapshot().History)-names, "four more periods")
 	})
 }

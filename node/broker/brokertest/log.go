@@ -30,6 +30,7 @@ import (
 type Log struct {
 	*index.Index
 	clusterID string
+	deadlines deadlineCache
 
 	mu         sync.Mutex
 	apply      sync.Mutex // serializes the application of batches
@@ -63,6 +64,7 @@ type heldProposal struct {
 
 // NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
+	openRequests <- struct{}{}
 	emptyIndex := <-opened
 	return &Log{
 		Index:     emptyIndex,
@@ -375,9 +377,16 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 }
 
 func (l *Log) applyBatch(b []byte, to index.Sink) {
-	if err := l.Index.Apply(b, to); err != nil {
+	if err := l.Apply(b, to); err != nil {
 		panic(err)
 	}
+}
+
+// Apply applies sealed batches to the index; see index.Index.Apply. Calls must not overlap.
+func (l *Log) Apply(b []byte, to index.Sink) error {
+	l.deadlines.reset(true)
+	defer l.deadlines.reset(false)
+	return l.Index.Apply(b, to)
 }
 
 // Move rewrites a live message at a new position, as compaction does. The old position becomes unreadable. The
@@ -417,12 +426,17 @@ func (l *Log) currentSink() index.Sink {
 	return l.broker
 }
 
-// opened supplies indexes that were opened outside any synctest bubble. An index cannot be opened
-// inside a bubble, because some of its goroutines run for a second after Close.
-var opened = func() <-chan *index.Index {
+// Each value in openRequests makes a goroutine outside any synctest bubble send a new index to opened. An index
+// cannot be opened inside a bubble, because some of its goroutines run for a second after Close.
+var (
+	openRequests = make(chan struct{})
+	opened       = openIndexes(openRequests)
+)
+
+func openIndexes(requests <-chan struct{}) <-chan *index.Index {
 	c := make(chan *index.Index)
 	go func() {
-		for {
+		for range requests {
 			ix, err := index.Open(vfstest.NewMem(), "/index")
 			if err != nil {
 				panic(err)
@@ -431,7 +445,7 @@ var opened = func() <-chan *index.Index {
 		}
 	}()
 	return c
-}()
+}
 
 // Depth returns the number of live messages in a queue.
 func (l *Log) Depth(name string) int {
@@ -451,6 +465,9 @@ func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry
 func (l *Log) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
 	if err := l.scanFault(); err != nil {
 		return nil, err
+	}
+	if l.deadlines.noneUpTo(t, l.Index) {
+		return nil, nil
 	}
 	return l.Index.DueBefore(t, after, limit, match)
 }

@@ -73,7 +73,7 @@ func TestHeartBeats(t *testing.T) {
 		c := dialRaw(t, address)
 		require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
 		for range 10 { // each heartbeat is late, but within the grace period
-			batontest.AdvanceClock(1900 * time.Millisecond)
+			synctest.Sleep(1900 * time.Millisecond)
 			c.raw("\n")
 		}
 		begin := time.Now()
@@ -92,7 +92,7 @@ func TestHeartBeats(t *testing.T) {
 		_, address := startUnbuffered(t)
 		c := dialRaw(t, address)
 		c.connect("1.2")
-		batontest.AdvanceClock(24 * time.Hour)
+		synctest.Sleep(24 * time.Hour)
 		c.publish("q", "1")
 	})
 }
@@ -144,7 +144,7 @@ func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 		p.publish("r", "2")
 		other.wantBodies("2")
 		require.Less(t, time.Since(begin), time.Second)
-		batontest.AdvanceClock(31 * time.Second)
+		synctest.Sleep(31 * time.Second)
 		slow.wantClosed()
 		other.subscribe("q", "client")
 		require.Equal(t, "true", other.wantBodies("1")[0].Get("redelivered"))
@@ -163,16 +163,12 @@ func TestOutputIsBounded(t *testing.T) {
 			p.send("q", strings.Repeat("x", size), "receipt:"+strconv.Itoa(i))
 			p.wantReceipt(strconv.Itoa(i))
 		}
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
+		heap := batontest.MeasureHeap(t)
 		c := dial(t, address, "1.2")
 		c.subscribe("q", "client-individual")
 		c.want("MESSAGE")
 		p.publish("other", "1") // other clients are still served
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
+		heap.RequireGrowthBelow(16<<20, "the output of one consumer")
 		for range n - 1 { // all messages arrive when the client reads again
 			c.want("MESSAGE")
 		}
