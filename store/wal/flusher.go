@@ -33,8 +33,8 @@ func (l *Log) runFlusher() {
 			err = l.mark.advance(l.endAt(to)) // update the mark file before acknowledging the flush
 		}
 		l.endFlush(to, time.Since(began), err)
-		if l.cfg.FlushInterval > 0 {
-			l.waitFlushInterval()
+		if interval := time.Duration(l.flushInterval.Load()); interval > 0 {
+			l.waitFlushInterval(interval)
 		}
 	}
 }
@@ -63,12 +63,25 @@ func (l *Log) flusherMayRun() bool {
 // flushDue reports whether there are batches to write or sync. The caller holds l.mu.
 func (l *Log) flushDue() bool { return l.writeDue() || l.mu.pos.Flush != l.mu.pos.Written }
 
-// waitFlushInterval sleeps for Config.FlushInterval, or until the log is closed.
-func (l *Log) waitFlushInterval() {
+// SetFlushInterval replaces Config.FlushInterval. A change ends the current wait for the previous interval.
+// It does not wait for I/O.
+func (l *Log) SetFlushInterval(d time.Duration) {
+	if l.flushInterval.Swap(int64(d)) == int64(d) {
+		return
+	}
+	select {
+	case l.intervalChanged <- struct{}{}:
+	default:
+	}
+}
+
+// waitFlushInterval sleeps for the interval, or until the interval changes or the log is closed.
+func (l *Log) waitFlushInterval(interval time.Duration) {
 	l.lockAndTransition(logstate.BeginPause)
-	pause := time.NewTimer(l.cfg.FlushInterval)
+	pause := time.NewTimer(interval)
 	select {
 	case <-pause.C:
+	case <-l.intervalChanged:
 	case <-l.closing:
 	}
 	pause.Stop()

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/store/positiontime"
@@ -24,6 +25,9 @@ type Log struct {
 	reserve int64 // Config.ReserveBytes, capped at a quarter of a segment
 
 	writes, flushes positiontime.Timeline
+
+	flushInterval   atomic.Int64  // a time.Duration; see SetFlushInterval
+	intervalChanged chan struct{} // signals a change of flushInterval; capacity 1
 
 	closing chan struct{} // Close closes this channel to stop the goroutines
 	wg      sync.WaitGroup
@@ -112,6 +116,8 @@ func newUnopenedLog(cfg Config) *Log {
 		closing: make(chan struct{}),
 		reserve: min(cfg.ReserveBytes, cfg.SegmentSize/4),
 	}
+	l.flushInterval.Store(int64(cfg.FlushInterval))
+	l.intervalChanged = make(chan struct{}, 1)
 	l.flusherWake = sync.NewCond(&l.mu)
 	l.writerWake = sync.NewCond(&l.mu)
 	l.preallocatorWake = sync.NewCond(&l.mu)

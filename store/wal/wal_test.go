@@ -475,6 +475,31 @@ func TestFlushInterval(t *testing.T) {
 	})
 }
 
+func TestSetFlushInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := open(t, vfstest.NewMem())
+		defer l.Close()
+		flushesAtOnce := func() bool {
+			for range 3 {
+				_, err := l.Append(1, 0, newBatch("m", 10))
+				require.NoError(t, err)
+				synctest.Wait()
+			}
+			return l.Positions().Flush == l.Positions().Append
+		}
+		l.SetFlushInterval(time.Hour)
+		require.False(t, flushesAtOnce())
+		l.SetFlushInterval(time.Hour)
+		synctest.Wait()
+		require.Less(t, l.Positions().Flush, l.Positions().Written, "the same interval does not end the wait")
+
+		l.SetFlushInterval(0)
+		synctest.Wait()
+		require.Equal(t, l.Positions().Append, l.Positions().Flush)
+		require.True(t, flushesAtOnce())
+	})
+}
+
 func TestWaitFlushed(t *testing.T) {
 	l, _ := open(t, vfstest.NewMem())
 	at := fill(t, l, 1, 3, 100)
