@@ -467,15 +467,6 @@ func (n *Node) durableCommits(hasPeers bool) bool {
 	return quorumDisk || (localDisk && !hasPeers)
 }
 
-// flushInterval returns how long a log flush may be delayed. It is zero if the sync mode requires
-// a flush before each commit.
-func (n *Node) flushInterval() time.Duration {
-	if n.policy&(quorum.LocalDisk|quorum.RemoteDisk|quorum.QuorumDisk) != 0 {
-		return 0
-	}
-	return 50 * time.Millisecond
-}
-
 func (n *Node) replIdentity() repl.Identity {
 	m := n.store.Meta()
 	return repl.Identity{ClusterID: m.ClusterID, Node: n.cfg.ID, Incarnation: m.Incarnation, Token: []byte(n.cfg.Token)}

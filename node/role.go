@@ -176,6 +176,7 @@ func (r *role) runIteration() time.Duration {
 	r.transferToRestored()
 	r.adoptCluster()
 	delay, idle := r.Advance()
+	r.updateFlushInterval()
 
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()

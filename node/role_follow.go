@@ -78,6 +78,7 @@ func (r *role) StopFollowing() {
 	}
 	r.n.applier.LimitCommit(r.n.store.Log().Positions().Append)
 	r.follower = nil
+	r.updateFlushInterval() // a seal or a new leadership must not wait for a follower's interval
 	r.followGen++
 	r.n.state.setFollower(nil, listener.Addresses{})
 }

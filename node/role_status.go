@@ -136,17 +136,19 @@ func startingStatus(s roleStatus, why string) roleStatus {
 	return s
 }
 
+// isVoter reports whether the cluster znode registers this node's incarnation.
+func (r *role) isVoter() bool { return r.View.Cluster.Members[r.Self.Node] == r.Self.Incarnation }
+
 // roleName returns the adminapi.Role constant for the node's current activity.
 func (r *role) roleName() string {
 	following := r.follower != nil
-	isVoter := r.View.Cluster.Members[r.Self.Node] == r.Self.Incarnation
 	leaderUnreachable := r.Self.LinkDead != 0
 	switch {
 	case r.leadership != nil:
 		return adminapi.RoleLeader
 	case r.last.Kind == election.Refuse:
 		return adminapi.RoleRefused
-	case following && r.Self.LinkUp && !isVoter:
+	case following && r.Self.LinkUp && !r.isVoter():
 		return adminapi.RoleLearner
 	case following && !leaderUnreachable:
 		return adminapi.RoleFollower
