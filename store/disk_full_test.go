@@ -274,7 +274,7 @@ func TestOpenLeavesReleasedReserveToIndex(t *testing.T) {
 		s = openStore(t, cfg)
 		require.True(t, s.Log().Full())
 		require.NoError(t, s.Close())
-		batontest.AdvanceClock(time.Minute) // a goroutine of goleveldb outlives Close
+		synctest.Sleep(time.Minute) // a goroutine of goleveldb outlives Close
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -40,7 +39,7 @@ func reopenWithoutIndex(t *testing.T, s *store.Store, cfg store.Config) *store.S
 // inVirtualTime runs a test of a store with a virtual clock.
 func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { batontest.AdvanceClock(time.Minute) }) // a goroutine of goleveldb outlives Close
+		t.Cleanup(func() { synctest.Sleep(time.Minute) }) // a goroutine of goleveldb outlives Close
 		test(t)
 	})
 }
@@ -61,12 +60,12 @@ func TestStoredTimeSurvivesCompactionAndRebuild(t *testing.T) {
 		for _, timestamp := range []int64{0, 1700000000, 1 << 50} {
 			want = append(want, time.Now().UnixMilli())
 			sendAt(t, s, timestamp)
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 		}
 		want = append(want, time.Now().UnixMilli(), time.Now().UnixMilli())
 		publish(t, s, make([]byte, cfg.SegmentSize), 2)
 		for range 2 {
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			compactAll(t, s)
 			require.Equal(t, want, storedTimes(t, s, "plain", "q0", "q1"))
 			s = reopenWithoutIndex(t, s, cfg)
@@ -79,7 +78,7 @@ func TestStoredTimeSurvivesCompactionAndRebuild(t *testing.T) {
 // An earlier build writes moves without their times.
 func TestStoredTimeOfMovesWithoutTimes(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		batontest.AdvanceClock(20 * 365 * 24 * time.Hour) // the virtual clock starts before the earliest plausible timestamp
+		synctest.Sleep(20 * 365 * 24 * time.Hour) // the virtual clock starts before the earliest plausible timestamp
 		cfg := crashConfig(vfstest.NewMem())
 		s := openStore(t, cfg)
 		sent := time.Now().UnixMilli()
@@ -87,7 +86,7 @@ func TestStoredTimeOfMovesWithoutTimes(t *testing.T) {
 			sendAt(t, s, timestamp)
 		}
 		publish(t, s, make([]byte, cfg.SegmentSize), 0)
-		batontest.AdvanceClock(time.Hour)
+		synctest.Sleep(time.Hour)
 
 		moved := time.Now().UnixMilli()
 		moves := record.NewBatch(0)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -17,7 +16,7 @@ import (
 func TestSurveysDateTheBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := store.Config{Dir: "/data", FS: vfstest.NewMem()}
-		t.Cleanup(func() { batontest.AdvanceClock(time.Minute) }) // LevelDB ends a goroutine after its close
+		t.Cleanup(func() { synctest.Sleep(time.Minute) }) // LevelDB ends a goroutine after its close
 		s := openStore(t, cfg)
 		require.NoError(t, s.Seal(2))
 		var ends []record.Position
@@ -25,7 +24,7 @@ func TestSurveysDateTheBatches(t *testing.T) {
 		for _, epoch := range []record.Epoch{1, 1, 2, 2, 2} {
 			times = append(times, time.Now())
 			ends = append(ends, fill(t, s, epoch, 1)[1])
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 		}
 
 		committed, err := s.CommitTime(t.Context())

@@ -157,7 +157,7 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 func TestSubscriptionReportsItsOfflineTime(t *testing.T) {
 	runOfflineTest(t, func(x *offlineTest) {
 		after := func(d time.Duration) []string {
-			batontest.AdvanceClock(d)
+			synctest.Sleep(d)
 			s := x.b.Admin().DurableSubscriptionsWithTimes()[0]
 			return []string{s.Offline().String(), s.OldestText()}
 		}
@@ -183,11 +183,11 @@ func TestConsumerGroupIsOfflineSinceItsLastConsumerLeft(t *testing.T) {
 		c.sendBody(t, "/topic/VirtualTopic.t", "1")
 		wildcard := c.consumeWhere(t, ">", "")
 		for _, sub := range []*broker.Subscription{first, wildcard} {
-			batontest.AdvanceClock(time.Hour)
+			synctest.Sleep(time.Hour)
 			require.Nil(t, b.Admin().DurableSubscriptionsWithTimes()[0].OfflineMS)
 			c.sess.Unsubscribe(sub)
 		}
-		batontest.AdvanceClock(time.Minute)
+		synctest.Sleep(time.Minute)
 		require.Equal(t, "1m00s", b.Admin().DurableSubscriptionsWithTimes()[0].Offline().String())
 	})
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/store/record"
 	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
@@ -196,10 +195,9 @@ func TestMarkFileIsSyncedWithin200Milliseconds(t *testing.T) {
 		mem := vfstest.NewMem()
 		l, _ := open(t, mem, func(c *wal.Config) { c.MarkFile = markFile })
 		for _, idle := range []time.Duration{0, 50 * time.Millisecond, time.Minute} {
-			batontest.AdvanceClock(idle)
+			synctest.Sleep(idle)
 			end := fill(t, l, 1, 1, 60)[1]
-			batontest.AdvanceClock(200 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(200 * time.Millisecond)
 			b, err := vfs.ReadFile(mem.Clone().Drop(), markFile, 100)
 			require.NoError(t, err)
 			require.Equal(t, end, wal.ParseMarkFile(b).Position, "idle for %s", idle)

@@ -465,7 +465,7 @@ func TestFlushInterval(t *testing.T) {
 		for i := range 98 {
 			_, err := l.Append(1, 0, newBatch(fmt.Sprint(i), 10))
 			require.NoError(t, err)
-			batontest.AdvanceClock(50 * time.Millisecond)
+			synctest.Sleep(50 * time.Millisecond)
 		}
 		require.InDelta(t, 5, syncs.Load()-before, 0, "in 4.9 seconds")
 		p := l.Positions()

@@ -88,8 +88,7 @@ func twoLevels() []index.QueueInfo {
 
 // advance lets time pass, and waits for the sample and the save that are due at its end.
 func advance(d time.Duration) {
-	batontest.AdvanceClock(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // runWithoutSaves lets time pass on a full disk, which is also much faster.

@@ -2,11 +2,11 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/openwire"
 )
@@ -25,7 +25,7 @@ func TestKeepAlivesAndEmptyPullsLeaveAClientIdle(t *testing.T) {
 		got := co.want("1")[0]
 		require.Equal(t, "0s", idle())
 
-		batontest.AdvanceClock(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		c.write(&openwire.KeepAliveInfo{})
 		pull()
 		require.Nil(t, co.dispatched().Message)

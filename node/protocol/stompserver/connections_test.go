@@ -279,7 +279,7 @@ func TestConnectionsReportTheIdleTime(t *testing.T) {
 		wantAfterMinute := func(want ...string) {
 			t.Helper()
 			s.MessageCounts()
-			batontest.AdvanceClock(time.Minute)
+			synctest.Sleep(time.Minute)
 			list := s.Connections("")
 			require.Equal(t, want, []string{list[0].Idle().String(), list[1].Idle().String()})
 		}
