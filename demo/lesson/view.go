@@ -52,9 +52,13 @@ func (v *View) InProgress() bool {
 }
 
 // Grade returns whether step i has been graded, and whether the learner was right. A prediction is
-// graded when its step has passed. A repair is right if no wrong action preceded it.
+// graded when its step has passed. A repair is right if no wrong action preceded it. A task is graded when it
+// has passed, or as soon as its point is lost. Viewers get no grade for the trainer's task.
 func (v *View) Grade(i int) (graded, right bool) {
 	s := &v.Steps[i]
+	if s.Task != nil && !v.Watched {
+		return s.Ready || s.Task.Lost != "", s.Ready && s.Task.Lost == ""
+	}
 	if s.Repair {
 		return s.Ready, s.Ready && len(v.WrongActions) == 0
 	}
@@ -115,6 +119,9 @@ type StepView struct {
 	Explain string // explanation; set after all checks have passed
 	Ready   bool   // all checks have passed, so the learner may continue
 
+	// Task is nil unless the learner must find the action of the step. It is nil in headless runs and in talks.
+	Task *TaskView `json:",omitempty"`
+
 	// Unmet is the requirement at which the lesson has failed, if it is not one of Checks, such as "never: no leader".
 	Unmet string `json:",omitempty"`
 	// Final is true if the step is not part of the lesson, but of the check that ends a headless run.
@@ -134,6 +141,16 @@ type StepView struct {
 	Open    bool   // voting is open, so the audience cannot see the vote counts
 	Tally   []int  // votes per choice; nil if there are none
 	Trainer string // letter of the trainer's answer; set when the trainer closes the poll
+}
+
+// TaskView is the display state of a task, which is worth one point.
+type TaskView struct {
+	Text       string   // what the learner must achieve
+	Actions    []string `json:",omitempty"` // the learner's actions, oldest first
+	ActionsMax int      `json:",omitempty"` // actions that the point allows; 0 means unlimited
+	// Lost says why the point is lost, as a clause such as "the solution was used". The first reason stays. The task
+	// can still pass.
+	Lost string `json:",omitempty"`
 }
 
 // ReasonAgainst returns why a choice is wrong. It returns "" for the correct choice, for an invalid index, and
