@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"baton/demo/control"
-	"baton/demo/fault"
 	"baton/tui/data"
 )
 
@@ -92,35 +90,14 @@ func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 		return "", fmt.Errorf("%w: %s requires a target (available: leader, follower, %s)",
 			control.ErrInvalidRequest, v.Name, strings.Join(s.Targets(), ", "))
 	}
-	members, err := v.ParseTarget(name)
-	if malformed, ok := errors.AsType[fault.TargetError](err); ok {
-		return "", fmt.Errorf("%w: %s", control.ErrInvalidRequest, malformed.Reason)
+	target, err := s.ResolveTarget(v, name)
+	if invalid, ok := errors.AsType[data.InvalidTargetError](err); ok {
+		return "", fmt.Errorf("%w: %w", control.ErrInvalidRequest, invalid)
 	}
-	for _, member := range members {
-		switch {
-		case member == fault.LeaderNode, member == fault.FollowerNode:
-		case !slices.Contains(s.Targets(), member):
-			return "", fmt.Errorf("%w: unknown target %q (available: leader, follower, %s)",
-				control.ErrInvalidRequest, member, strings.Join(s.Targets(), ", "))
-		case fault.IsGroup(name) && s.NodeByID(member) == nil:
-			return "", fmt.Errorf("%w: a group has only nodes, and %s is a ZooKeeper server", control.ErrInvalidRequest, member)
-		}
-	}
-	target, err := fault.ResolveRoles(members, s.Leader, followersOf(s))
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrNotApplicable, err)
 	}
 	return target, nil
-}
-
-// followersOf returns the IDs of the nodes that are followers, except those of a stale leader.
-func followersOf(s *data.Snapshot) (ids []string) {
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.State.Follows() && n.State != data.StateStaleFollower {
-			ids = append(ids, n.ID)
-		}
-	}
-	return ids
 }
 
 func verbNames() []string {
