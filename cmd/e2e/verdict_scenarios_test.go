@@ -48,6 +48,7 @@ var effects = map[string]effect{
 	"pause":            {loses: true},
 	"transfer":         {},
 	"cut":              {loses: true},
+	fault.CutPeers:     {loses: true},
 	"cut-in":           {loses: true},
 	"cut-out":          {loses: true},
 	"cut-zookeeper":    {loses: true},

@@ -57,6 +57,8 @@ func TestCutsOfGroupsAddUp(t *testing.T) {
 		{"cut n3+n4", "n1+n2 n3 n4 n5+zookeeper1", "n1+n2+n3+n4"},
 		{"heal n3+n4", "n1+n2 n3+n4+n5+zookeeper1", "n1+n2"},
 		{"heal", "n1+n2+n3+n4+n5+zookeeper1", ""},
+		{"cut-peers n3+n4+n5", "n1+n2+zookeeper1 n3+n4+n5+zookeeper1", "n1+n2"},
+		{"heal n3+n4+n5", "n1+n2+n3+n4+n5+zookeeper1", ""},
 		{"cut n1+n2+n3+n4+n5", "n1+n2+n3+n4+n5", ""},
 	} {
 		verb, target, _ := strings.Cut(step.action, " ")

@@ -9,7 +9,7 @@ import (
 	"baton/repl/quorum"
 )
 
-// cut separates a group of nodes from all other nodes and from ZooKeeper.
+// cut separates a group of nodes from all other nodes.
 type cut struct {
 	nodes    []string
 	outgoing tcpproxy.PartitionMode // applies to the connections that the nodes open
@@ -80,8 +80,8 @@ func (p partition) cutsOff(node string, members []*member) bool {
 	return p.includes(node)
 }
 
-// isolate returns an action that partitions a node or a group from the other nodes and from ZooKeeper. outgoing
-// applies to the connections that the nodes open, and incoming to those that they accept.
+// isolate returns an action that partitions a node or a group from the other nodes, and from ZooKeeper unless the
+// verb is [fault.CutPeers]. outgoing applies to the connections that the nodes open, and incoming to those that they accept.
 func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, target string) error {
 		group, err := c.findMembers(target)
@@ -93,7 +93,12 @@ func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 		}
 		added := cut{nodes: fault.Members(target), outgoing: outgoing, incoming: incoming}
 		details := c.detailsOf(target)
-		if fault.IsGroup(target) && c.currentPartition().with(added).hasMajority(details.mayLoseLead, c.members()) {
+		keepsZooKeeper := v.Name == fault.CutPeers
+		leader, _ := c.tracker.Leader()
+		switch after := c.currentPartition().with(added); {
+		case keepsZooKeeper && leader != "" && !after.hasMajority(leader, c.members()): // the group can replace the leader
+			details.mayLoseLead = leader
+		case fault.IsGroup(target) && after.hasMajority(details.mayLoseLead, c.members()):
 			details.mayLoseLead = "" // a leader needs no ZooKeeper while it has a quorum
 		}
 		c.recordFault(v, details)
@@ -102,7 +107,9 @@ func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 		defer c.mu.Unlock()
 		for _, m := range group {
 			for _, p := range m.zk {
-				p.Partition(outgoing)
+				if !keepsZooKeeper {
+					p.Partition(outgoing)
+				}
 			}
 		}
 		c.setPartitionLocked(c.partition.with(added))

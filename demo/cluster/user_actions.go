@@ -26,6 +26,9 @@ func (c *Cluster) UserActions() []fault.Action {
 	return c.userActions
 }
 
+// UserIsActing reports whether a user's call of [Cluster.Do] or [Cluster.DoWatched] is in progress.
+func (c *Cluster) UserIsActing() bool { return c.usersActing.Load() > 0 }
+
 // recordUserAction adds an action to [Cluster.UserActions].
 func (c *Cluster) recordUserAction(verb, target string) {
 	action := fault.Action{Seq: 1, Verb: verb, Target: target}

@@ -124,6 +124,9 @@ const (
 // CatchUpLimit is the name of the action that turns the catch-up limit off or on.
 const CatchUpLimit = "catch-up-limit"
 
+// CutPeers is the name of the action that partitions nodes from the other nodes, but not from ZooKeeper.
+const CutPeers = "cut-peers"
+
 // Verbs returns all actions.
 func Verbs() []Verb {
 	return append([]Verb{
@@ -205,6 +208,17 @@ func Verbs() []Verb {
 			Confirm: true,
 			Undo:    "heal",
 			Result:  "NODE is partitioned",
+			Effect:  EffectUnresponsive,
+		},
+		{
+			Name:    CutPeers,
+			Key:     "G",
+			Group:   GroupNetwork,
+			Help:    "partition from the other nodes only",
+			Scope:   ScopeNode,
+			Confirm: true,
+			Undo:    "heal",
+			Result:  "NODE is cut off from the other nodes",
 			Effect:  EffectUnresponsive,
 		},
 		{

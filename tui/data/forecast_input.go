@@ -161,7 +161,7 @@ func (n *Node) mayCatchUpBeforeElection() bool {
 }
 
 // cutActions lists the actions that partition their target from the other nodes, in at least one direction.
-var cutActions = []string{ActionCut, "cut-in", "cut-out"}
+var cutActions = []string{ActionCut, fault.CutPeers, "cut-in", "cut-out"}
 
 // isIsolated reports whether a demo has cut off the node, alone or in a group.
 func (s *Snapshot) isIsolated(id string) bool {
@@ -346,7 +346,7 @@ func (s *Snapshot) applyAction(sit forecast.Situation, n *forecast.Node, action,
 	case action == ActionCutZooKeeper:
 		n.ZooKeeperUnreachable = true
 	case slices.Contains(cutActions, action):
-		n.ZooKeeperUnreachable = true
+		n.ZooKeeperUnreachable = n.ZooKeeperUnreachable || action != fault.CutPeers
 		n.Isolated = true
 		for _, peer := range sit.Nodes {
 			if !fault.Includes(target, peer.ID) {

@@ -36,6 +36,9 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	switch effect {
 	case fault.EffectUnresponsive:
 		f.StallText = "producers wait about one election timeout"
+		if action == fault.CutPeers { // the minority also votes, so a node that cannot serve can win the first round
+			f.StallText += ", or longer if the election needs a second round"
+		}
 	case fault.EffectTransfer, fault.EffectShutdown:
 		f.StallText = "producers wait tens of milliseconds"
 	default:

@@ -83,7 +83,7 @@ func describeSides(sit forecast.Situation) string {
 // there is no such group.
 func describeStrandedQuorum(sit forecast.Situation) string {
 	for _, s := range sidesOf(sit) {
-		if s.isCutGroup() && s.voters >= quorum.Size(sit.Cluster.Replicas) {
+		if s.isCutGroup() && !s.zooKeeper && s.voters >= quorum.Size(sit.Cluster.Replicas) {
 			return fmt.Sprintf("%s have a quorum, but need ZooKeeper for an election", fault.JoinTarget(s.nodes))
 		}
 	}

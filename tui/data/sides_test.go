@@ -16,11 +16,13 @@ import (
 func doOnGroup(scenario *sim.Scenario, action, group string) (faults []data.Fault) {
 	for _, id := range fault.Members(group) {
 		faults = append(faults, data.Fault{Action: action, Target: id})
-		if action != data.ActionCut {
+		if action != data.ActionCut && action != fault.CutPeers {
 			scenario.Do(action + " " + id)
 			continue
 		}
-		scenario.Do("cut-zookeeper " + id)
+		if action == data.ActionCut {
+			scenario.Do("cut-zookeeper " + id)
+		}
 		for _, peer := range scenario.Nodes() {
 			if !fault.Includes(group, peer.ID) {
 				scenario.Do("cut " + id + " " + peer.ID)
@@ -45,6 +47,8 @@ func TestForecastsOfGroupsMatchSimulatedCluster(t *testing.T) {
 		{3, "kill n1+n2", []string{"No leader can be elected", "1 of 3 nodes remain", "start n1 or start n2."}, ""},
 		{3, "kill n1+n2+n3", []string{"start any 2 of n1, n2, n3"}, ""},
 		{5, "cut n1+n2", []string{"n3 takes over.", "3 of 5 nodes remain."}, "n1+n2 (no quorum) | n3+n4+n5 (quorum)"},
+		{3, "cut-peers n2+n3", []string{"takes over", "a second round"}, "n1 (no quorum) | n2+n3 (quorum)"},
+		{5, "cut-peers n4+n5", []string{"n1 remains leader. Producers are not affected."}, "n1+n2+n3 (quorum) | n4+n5 (no quorum)"},
 		{5, "cut n4+n5", []string{"n1 remains leader. Producers are not affected."}, "n1+n2+n3 (quorum) | n4+n5 (no quorum)"},
 		{
 			5, "cut n2+n3+n4",

@@ -164,7 +164,7 @@ func explainFault(action string) string {
 	switch action {
 	case "kill":
 		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
-	case "pause", "cut":
+	case "pause", "cut", "cut-peers":
 		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat."
 	case "stop", "restart":
 		return "On a clean shutdown, the leader transfers leadership before it closes its connections."
