@@ -50,7 +50,7 @@ func TestKillFromTheMenuLeadsToThePrediction(t *testing.T) {
 func TestHeldClusterOffersOnlyTheKill(t *testing.T) {
 	offered := func(state string) (names []string) {
 		m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState(state), 100, 30, "6")
-		for _, e := range m.menu.PaletteEntries() {
+		for _, e := range m.menu.PaletteEntries("") {
 			if e.Disabled == "" {
 				names = append(names, e.Name)
 			}

@@ -136,7 +136,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	default:
 		cmd = m.broadcast(msg)
 	}
-	cmd = tea.Batch(cmd, m.goLiveForDialog())
+	cmd = tea.Batch(cmd, m.playback.ServeLesson(), m.goLiveForDialog())
 	m.refreshDerivedState()
 	return m, cmd
 }

@@ -33,7 +33,7 @@ func (m *Model) paletteEntries(query string) []dialog.Entry {
 		}
 		entries = append(entries, e)
 	}
-	return append(entries, m.menu.PaletteEntries()...)
+	return append(entries, m.menu.PaletteEntries(query)...)
 }
 
 // linkEntry returns a palette entry that follows a link.

@@ -31,6 +31,8 @@ func (c *changeRecorder) countLessonCall() error {
 
 func (c *changeRecorder) Guess(int)                           { c.lessons++ }
 func (c *changeRecorder) Next()                               { c.lessons++ }
+func (c *changeRecorder) Solve(context.Context) error         { c.lessons++; return nil }
+func (c *changeRecorder) EndReplay()                          { c.lessons++ }
 func (c *changeRecorder) Reveal()                             { c.lessons++ }
 func (c *changeRecorder) TogglePause()                        { c.lessons++ }
 func (c *changeRecorder) Act(context.Context) error           { return c.countLessonCall() }

@@ -4,7 +4,8 @@
 // without a learner, a lesson is therefore an end-to-end test of the broker.
 //
 // A learner can also act on the cluster directly. A [Session] accepts such an action as that of a step,
-// waits until it is undone, or stops with the reason. The rules are in learner.go.
+// waits until it is undone, or stops with the reason. The rules are in learner.go. In a task (task.go), the learner
+// chooses the actions, and a mistake costs only a point.
 //
 // The lesson "follow" has no fixed steps. It creates each step from the observed state, because the
 // learner chooses when to kill which node. Its rules are in follow_state.go, and its texts in follow_text.go.

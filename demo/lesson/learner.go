@@ -14,7 +14,8 @@ import (
 //
 //  1. An action is ignored if it has no effect, if the learner is repairing a hidden fault, or if the last
 //     step has passed.
-//  2. The action of the current step, or of the next step after a passed one, counts as that step's action.
+//  2. The action of the current step, or of the next step after a passed one, counts as that step's action. If that
+//     step is a task, any action counts. In an open task, this rule precedes rule 1.
 //  3. A reversible action is an experiment, if the next action needs only a healthy cluster. The lesson waits
 //     until the cluster has recovered.
 //  4. Any other action interrupts the lesson, because its explanations would no longer be true.
@@ -43,8 +44,13 @@ func (s *Session) handleLearner(previous State) {
 	m.disturbed = m.disturbed || hasDefect
 	performed := m.steps[i].Performed
 	changes := Observation{Now: now, AtStart: previous, AtAction: previous, Notes: m.observation.Notes}
-	if performed != nil && !m.disturbed && performed(&changes) {
-		s.acceptAction(i, previous, fault.Action{Verb: "a baton command"})
+	command := fault.Action{Verb: "a baton command"}
+	switch {
+	case performed == nil || m.disturbed || !performed(&changes):
+	case m.view.Steps[i].Task != nil:
+		s.acceptTaskAction(i, previous, command)
+	default:
+		s.acceptAction(i, previous, command)
 	}
 }
 
@@ -59,11 +65,23 @@ func lastActionSeq(s State) uint64 {
 // handleAction applies the rules to one action. previous is the last state without that action.
 func (s *Session) handleAction(action fault.Action, previous State) {
 	m := &s.mu
+	if m.view.OpenTask() != nil {
+		s.acceptTaskAction(m.view.Step, previous, action)
+		return
+	}
 	lastStepPassed := m.view.Steps[len(m.steps)-1].Ready
 	if !action.HasEffect() || m.view.Incident || lastStepPassed || s.repeatsAction(action) {
 		return
 	}
 	i, pending := s.pendingStep()
+	if pending && m.view.Steps[i].Task != nil {
+		if s.admitsTask(i, previous) {
+			s.acceptTaskAction(i, previous, action)
+		} else {
+			m.disturbed = true
+		}
+		return
+	}
 	if pending && !m.disturbed {
 		switch s.compareAction(m.steps[i], action, previous) {
 		case wholeAction:
@@ -100,7 +118,8 @@ func (s *Session) pendingStep() (index int, pending bool) {
 func (s *Session) repeatsAction(action fault.Action) bool {
 	m := &s.mu
 	verb, _ := fault.FindVerb(action.Verb)
-	idempotent := verb.Undo != "" || action.IsRepair()
+	isTask := m.view.Steps[m.view.Step].Task != nil // the learner may have chosen another action than the step's
+	idempotent := (verb.Undo != "" && !isTask) || action.IsRepair()
 	return m.observation.Acted && idempotent && matchAction(m.steps[m.view.Step].Verb, m.target, action) != otherAction
 }
 
@@ -221,7 +240,8 @@ func (s *Session) updateWaiting(step *Step, v *StepView) {
 	v.Waiting = ""
 	v.NeedsUndo = false
 	v.Seen = ""
-	if v.Ready || v.Do != "" || step.Repair {
+	awaitsLearner := v.Do != "" || step.Repair || (v.Task != nil && v.Task.Open && !v.Acted)
+	if v.Ready || awaitsLearner {
 		return
 	}
 	defect, found := s.unexpectedDefect(&s.mu.observation.Now)

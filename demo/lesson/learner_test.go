@@ -1,7 +1,9 @@
 package lesson_test
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +28,18 @@ type classroom struct {
 func newClassroom(t *testing.T, name string) *classroom {
 	l, err := lesson.Find(name)
 	require.NoError(t, err)
+	return openClassroom(t, l)
+}
+
+// withoutTasks returns a built-in lesson in which each task is an ordinary step.
+func withoutTasks(t *testing.T, name string) lesson.Lesson {
+	source, err := lesson.Source(name)
+	require.NoError(t, err)
+	source = regexp.MustCompile(`(?m)^ +(task|max-actions): .*$`).ReplaceAllString(source, "")
+	return loadText(t, strings.ReplaceAll(source, "solution:", "do:"))
+}
+
+func openClassroom(t *testing.T, l lesson.Lesson) *classroom {
 	env := &fakeEnvironment{facts: lesson.State{
 		At:        time.Now(),
 		Leader:    "n1",
@@ -100,7 +114,7 @@ func TestLessonAcceptsTheLearnersAction(t *testing.T) {
 }
 
 func TestLessonAcceptsRepairInParts(t *testing.T) {
-	c := newClassroom(t, "no-quorum")
+	c := openClassroom(t, withoutTasks(t, "no-quorum"))
 	c.press("kill", "n2")
 	c.poll() // the count of new receipts begins
 	require.True(t, c.poll().Ready)

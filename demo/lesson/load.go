@@ -74,6 +74,7 @@ func newLesson(name string, f *lessonfile.File) Lesson {
 		Policies:     f.Cluster.Policies,
 		leavesFaults: f.LeavesFaults,
 	}
+	l.ElectionTimeout = f.Cluster.ElectionTimeout
 	if mode := cmp.Or(f.Cluster.Sync, lessonfile.DefaultSync); mode != lessonfile.DefaultSync {
 		l.SyncMode = mode.String()
 	}

@@ -45,7 +45,8 @@ type scriptStep struct {
 	// foundProblem is true if a condition of this step has found a problem. Its text takes precedence over that of "blocked".
 	foundProblem bool
 	// revise returns the explanation with the latest $outage and $winner. It is nil until such an explanation is shown.
-	revise func(*State) string
+	revise   func(*State) string
+	replayed bool // the console has ended the replay of this step
 }
 
 // newScript returns the steps of a file for one run.
@@ -70,6 +71,10 @@ func (s *scriptStep) compile() Step {
 		Hint:        s.Hint,
 		Queue:       s.Queue,
 		Question:    s.Question,
+		Task:        s.Task,
+		ActionsMax:  s.ActionsMax,
+		Show:        s.Show,
+		Pace:        s.Pace,
 		Target:      s.selectNodes,
 		Independent: !s.FollowsFault,
 		Timeout:     s.Timeout,
@@ -95,6 +100,8 @@ func (s *scriptStep) compile() Step {
 	}
 	switch {
 	case len(s.Expect) > 0:
+	case s.Show == lessonfile.ShowReplay:
+		step.Checks = []Check{{Text: "the replay has ended", Holds: func(*Observation) bool { return s.replayed }}}
 	case s.Do.Verb != "":
 		step.Checks = []Check{{Text: "the action is done", Holds: actionIsDone}}
 	case s.isFirst:
@@ -109,6 +116,8 @@ func actionIsDone(o *Observation) bool { return o.Acted && !o.duringAction }
 func (s *scriptStep) verb() (verb, label string) {
 	forAllServers := s.Do.Verb + "-" + lessonfile.ZooKeeper
 	switch {
+	case s.Show == lessonfile.ShowReplay:
+		return VerbReplay, "replay the last failover"
 	case s.Do.Verb == "" && s.Question == "":
 		return "", ""
 	case s.Do.Verb == "" && len(s.Expect) > 0 && s.Expect[0].Form == lessonfile.FormClient:
@@ -134,7 +143,7 @@ func (s *scriptStep) awaited(o *Observation) string {
 	needsRoles := followers > 0 || s.Count(fault.LeaderNode) > 0
 	needsService := s.Do.Verb == "transfer" || (s.Do.Verb != "" && !s.FollowsFault)
 	switch {
-	case s.isFirst && !isUnderLoad(o):
+	case s.isFirst && !o.Acted && !isUnderLoad(o):
 		return awaitHealth
 	case needsService && o.Now.Leader == "", needsRoles && actingLeader(&o.Now).node == "":
 		return awaitLeader
@@ -240,7 +249,7 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	r.observe(&o.Now)
 	s.before = r.last
 	s.begunAt = o.Now.At
-	s.endangers = s.canCauseElection(&o.Now, target)
+	s.endangers = s.Task != "" || s.canCauseElection(&o.Now, target)
 	if s.endangers {
 		r.endangered = r.last.epoch
 	}
@@ -279,7 +288,7 @@ func (r *script) hasNewTransfer(o *Observation) bool {
 // followTransfer moves the name of a transfer's target to the new leader, because a learner can leave the choice to
 // the old leader.
 func (s *scriptStep) followTransfer(o *Observation) {
-	isTransfer := s.Do.Verb == "transfer" && len(s.Do.Targets) == 1
+	isTransfer := s.Do.Verb == "transfer" && len(s.Do.Targets) == 1 && s.Task == "" // a task states which node must lead
 	if !isTransfer || !o.LearnerActed || o.Now.Leader == "" || o.Now.Leader == s.before.node {
 		return
 	}

@@ -24,6 +24,7 @@ type condition struct {
 	confirmed   uint64    // receipts in the latest state
 	confirmedAt time.Time // when that number last changed, or else when the condition began
 	trueSince   time.Time // zero while the condition is false
+	missed      string    // how the latest outage misses the bound of the condition; empty unless it does
 }
 
 func (c *condition) check() Check { return Check{Text: c.Text, Holds: c.holds, source: c} }
@@ -38,7 +39,7 @@ func (c *condition) awaited(text string) string {
 
 // holds reports whether the condition has been true for as long as the file demands.
 func (c *condition) holds(o *Observation) bool {
-	if !actionIsDone(o) {
+	if !actionIsDone(o) && !c.watchesAction(o) {
 		return false
 	}
 	if c.first.At.IsZero() {
@@ -60,6 +61,17 @@ func (c *condition) holds(o *Observation) bool {
 		c.step.run.unreplaced = c.step.run.last
 	}
 	return met
+}
+
+// watchesAction reports whether the condition applies while an action runs. That is so for "never" in a task, because
+// a learner can cause it with an action such as restart, unless it was true before the action.
+func (c *condition) watchesAction(o *Observation) bool {
+	if !c.forbidden || c.step.Task == "" || !o.Acted {
+		return false
+	}
+	before := *o
+	before.Now = o.AtAction
+	return !c.isTrue(&before)
 }
 
 // isTrue reports whether the condition is true in the latest state.
@@ -96,6 +108,8 @@ func (c *condition) isTrue(o *Observation) bool {
 			c.step.run.problem = escape.Text(reason)
 		}
 		return cmp.Compare(count(o, c.Word, c.object(o)), c.Number) == c.Order
+	case lessonfile.FormOutage:
+		return c.compareOutage(o)
 	case lessonfile.FormClient:
 		return now.IdleClients[c.Word] == c.object(o)
 	}
@@ -218,6 +232,8 @@ func (c *condition) describeSubject(o *Observation) string {
 		return map[bool]string{false: "ZooKeeper runs", true: "ZooKeeper is down"}[o.Now.ZKDown]
 	case lessonfile.FormCounter:
 		return fmt.Sprintf("%s is %d", strings.TrimSpace(c.Word+" "+c.object(o)), count(o, c.Word, c.object(o)))
+	case lessonfile.FormOutage:
+		return cmp.Or(c.missed, "no outage has ended since the action")
 	case lessonfile.FormClient:
 		return "the client is on " + cmp.Or(o.Now.IdleClients[c.Word], "no node")
 	case lessonfile.FormState:

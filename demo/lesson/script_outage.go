@@ -1,6 +1,7 @@
 package lesson
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -44,6 +45,26 @@ func (v *service) observe(state *State, lastLeader string) {
 		v.from = v.ledAt
 	}
 	v.to = state.At
+}
+
+// compareOutage reports whether the latest outage that has ended since the action meets the bound of the condition.
+func (c *condition) compareOutage(o *Observation) bool {
+	c.missed = ""
+	for _, outage := range slices.Backward(o.Now.Outages) {
+		if !outage.End().After(o.AtAction.At) {
+			continue
+		}
+		mayBeLonger := outage.Accuracy == failover.AtLeast
+		if cmp.Compare(outage.Duration, c.Bound) == c.Order && (c.Order > 0 || !mayBeLonger) {
+			return true
+		}
+		c.missed = "the outage lasted " + outage.DurationText()
+		if outage.DurationUnknown() {
+			c.missed = "the outage lasted an unknown time"
+		}
+		break
+	}
+	return false
 }
 
 // selectOutage returns a function that formats the duration of one outage in a list. That is the last outage between

@@ -46,6 +46,9 @@ func (s *Session) expandTexts() {
 	o.AtAction = o.Now
 	o.Acted = false
 	v.Story = step.expand(&o, step.Story)
+	if v.Task != nil {
+		v.Task.Text = step.expand(&o, step.Task)
+	}
 	v.Hint = step.expand(&o, step.Hint)
 	v.Ask = step.expand(&o, step.Question)
 	v.Choices = step.expandAll(&o, step.Choices)

@@ -32,6 +32,7 @@ type stage struct {
 	stalled bool // no send is confirmed
 	did     []string
 	during  func() // runs inside each action; may be nil
+	failure error  // result of each action
 }
 
 // stageEnvironment implements [lesson.Environment].
@@ -49,7 +50,7 @@ func (e stageEnvironment) Do(_ context.Context, verb, target string) error {
 	if e.during != nil {
 		e.during()
 	}
-	return nil
+	return e.failure
 }
 
 func loadText(t *testing.T, text string) lesson.Lesson {
@@ -217,6 +218,7 @@ func TestEachExpectationFailsWhenItShould(t *testing.T) {
 
 func TestEveryWordHasACase(t *testing.T) {
 	covered := map[string]bool{string(lessonfile.FormWait): true} // see TestExpectationsAreMetInOrder
+	covered[string(lessonfile.FormOutage)] = true                 // see TestOutageIsComparedWithItsBound
 	for _, c := range wordCases {
 		f, err := lessonfile.Parse("", fmt.Appendf(nil, "{title: T, steps: [{title: S, do: connect-idle, expect: [%q]}]}", c.words))
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/lesson/lessonfile"
 	"baton/demo/runreport"
 )
 
@@ -43,12 +44,39 @@ type View struct {
 // TalkView is the display state of a talk.
 type TalkView struct {
 	Paused bool
-	NextAt time.Time `json:",omitzero"` // when the talk continues; zero while it is paused or waits for the cluster
+	Manual bool      `json:",omitempty"` // the talk waits for the speaker's key
+	NextAt time.Time `json:",omitzero"`  // when the talk continues; zero while it is paused or waits for the cluster
 }
 
 // InProgress reports whether a lesson has begun, and is neither complete nor has failed. It returns false for a nil view.
 func (v *View) InProgress() bool {
 	return v != nil && v.Name != "" && v.Step < len(v.Steps) && v.Failed == ""
+}
+
+// OpenTask returns the task that the learner is solving, or nil. The view may be nil.
+func (v *View) OpenTask() *TaskView {
+	if !v.InProgress() || v.Step < 0 {
+		return nil
+	}
+	if s := &v.Steps[v.Step]; s.Task != nil && s.Task.Open && !s.Ready {
+		return s.Task
+	}
+	return nil
+}
+
+// NextActionIsTask reports whether a task is open, or follows the step that has just passed. The view may be nil.
+func (v *View) NextActionIsTask() bool {
+	hasNext := v.InProgress() && v.Step >= 0 && v.Step+1 < len(v.Steps)
+	return v.OpenTask() != nil || (hasNext && v.Steps[v.Step].Ready && v.Steps[v.Step+1].Task != nil)
+}
+
+// AwaitsReplay reports whether the current step waits until the console has replayed the last failover. The view may be nil.
+func (v *View) AwaitsReplay() bool {
+	if !v.InProgress() || v.Step < 0 {
+		return false
+	}
+	s := &v.Steps[v.Step]
+	return s.Show == lessonfile.ShowReplay && s.Acted && !s.Ready
 }
 
 // Grade returns whether step i has been graded, and whether the learner was right. A prediction is
@@ -120,7 +148,8 @@ type StepView struct {
 	Ready   bool   // all checks have passed, so the learner may continue
 
 	// Task is nil unless the learner must find the action of the step. It is nil in headless runs and in talks.
-	Task *TaskView `json:",omitempty"`
+	Task *TaskView          `json:",omitempty"`
+	Show lessonfile.Picture `json:",omitempty"`
 
 	// Unmet is the requirement at which the lesson has failed, if it is not one of Checks, such as "never: no leader".
 	Unmet string `json:",omitempty"`
@@ -146,6 +175,7 @@ type StepView struct {
 // TaskView is the display state of a task, which is worth one point.
 type TaskView struct {
 	Text       string   // what the learner must achieve
+	Open       bool     // the cluster has become ready for the task, so actions count
 	Actions    []string `json:",omitempty"` // the learner's actions, oldest first
 	ActionsMax int      `json:",omitempty"` // actions that the point allows; 0 means unlimited
 	// Lost says why the point is lost, as a clause such as "the solution was used". The first reason stays. The task
@@ -166,7 +196,7 @@ func (s StepView) ReasonAgainst(choice int) string {
 type CheckView struct {
 	Text string
 	OK   bool
-	// TimedOut is true if the lesson has failed because this check did not pass in time.
+	// TimedOut is true if the lesson has failed because this check did not pass in time, or can no longer pass.
 	TimedOut bool `json:",omitempty"`
 }
 

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -113,14 +114,20 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 	}
 }
 
-// PaletteEntries returns a command palette entry for every action and target.
-func (m *Menu) PaletteEntries() []dialog.Entry {
+// PaletteEntries returns a command palette entry for every action and target. If the query ends with a group, as in
+// "cut n2+n3", the targets include that group.
+func (m *Menu) PaletteEntries(query string) []dialog.Entry {
 	live := m.ctx.Live
 	if live == nil || m.ctx.ReadOnly != "" {
 		return nil
 	}
 	var out []dialog.Entry
+	_, group, _ := strings.Cut(strings.ToLower(query), " ")
+	group = strings.ReplaceAll(group, " ", "")
 	for _, v := range m.verbs() {
+		if fault.IsGroup(group) {
+			out = append(out, m.groupEntry(v, group))
+		}
 		if v.Scope == data.ScopeCluster {
 			out = append(out, dialog.Entry{Binding: m.faultBinding(v, m.target), Name: v.Name})
 			continue
@@ -134,6 +141,20 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 		}
 	}
 	return out
+}
+
+// groupEntry returns the palette entry for an action on a group, as the user has typed it. The entry is disabled if the
+// group is invalid.
+func (m *Menu) groupEntry(v data.Verb, group string) dialog.Entry {
+	target, err := m.ctx.Live.ResolveTarget(v, group)
+	e := dialog.Entry{Binding: m.faultBinding(v, target), Name: v.Name + " " + group}
+	switch {
+	case !m.ctx.Launched:
+		e.Disabled = "a group of nodes is " + data.DemoOnly
+	case err != nil:
+		e.Disabled = err.Error()
+	}
+	return e
 }
 
 // faultBinding returns the key binding that injects a fault into the target. The binding asks for
@@ -338,7 +359,7 @@ func (m *Menu) finishAction(msg doneMsg) tea.Cmd {
 // undoSuffix names the next undo step for a status text, or returns "" if there is none. It omits the target
 // of the step if that is namedTarget, which the text already contains.
 func (m *Menu) undoSuffix(namedTarget string) string {
-	if len(m.undo) == 0 {
+	if m.NextUndo() == "" {
 		return ""
 	}
 	last := m.undo[len(m.undo)-1]

@@ -1,6 +1,7 @@
 package actionmenu
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -24,12 +25,13 @@ const effectDelay = 2 * time.Second
 
 // UndoBinding returns the binding that reverses the newest action that is still in effect.
 func (m *Menu) UndoBinding() keymap.Binding {
+	inTask := keymap.Unless(!m.barsUndo(), "unavailable in a task; choose an action with "+OpenKey)
 	return keymap.Binding{
 		Keys:     []string{undoKey},
 		Label:    "undo",
 		Help:     "undo the last action; repeat for earlier ones",
 		Mutates:  true,
-		Disabled: keymap.Unless(len(m.undo) > 0, "nothing to undo"),
+		Disabled: cmp.Or(inTask, keymap.Unless(len(m.undo) > 0, "nothing to undo")),
 		Run: func() tea.Cmd {
 			n := len(m.undo) - 1
 			if n < 0 { // the binding was created before the history changed
@@ -43,10 +45,13 @@ func (m *Menu) UndoBinding() keymap.Binding {
 	}
 }
 
+// barsUndo reports whether the next action would count for a task, whose action the learner must choose.
+func (m *Menu) barsUndo() bool { return m.ctx.Live != nil && m.ctx.Live.Lesson.NextActionIsTask() }
+
 // NextUndo describes the action that the undo key would run, such as "start n1". It returns "" if
 // there is none.
 func (m *Menu) NextUndo() string {
-	if len(m.undo) == 0 {
+	if len(m.undo) == 0 || m.barsUndo() {
 		return ""
 	}
 	last := m.undo[len(m.undo)-1]

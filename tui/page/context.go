@@ -281,6 +281,10 @@ type LessonRunner interface {
 	Guess(choice int)
 	// Act performs the action of the current step.
 	Act(ctx context.Context) error
+	// Solve performs the solution of the open task, which loses its point.
+	Solve(ctx context.Context) error
+	// EndReplay reports that the replay for which the current step waits has ended.
+	EndReplay()
 	// Next advances to the next step.
 	Next()
 	// Start starts the named lesson, on the repaired demo or on a new cluster.

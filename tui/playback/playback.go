@@ -64,7 +64,8 @@ type Controller struct {
 	advancedAt   time.Time           // time of the last FrameMsg
 	generation   int                 // generation of the pending FrameMsg
 
-	following following
+	following    following
+	servesLesson bool // a lesson waits for a replay, and this controller has tried to start it
 }
 
 // New returns a controller that displays the live snapshot. The player is nil for a live cluster.
@@ -124,7 +125,11 @@ func (c *Controller) Update(msg tea.Msg) tea.Cmd {
 			c.replay.Advance(msg.At.Sub(c.advancedAt))
 		}
 		c.advancedAt = msg.At
-		return c.showReplayFrame()
+		cmd := c.showReplayFrame()
+		if c.servesLesson && !c.frozen.Playback.Playing { // the lesson continues with its explanation
+			return c.GoLive()
+		}
+		return cmd
 	}
 	return nil
 }

@@ -110,10 +110,10 @@ func splitWords(text string) []string {
 	return strings.Fields(spacedSeparator.ReplaceAllString(text, "+"))
 }
 
-// action returns the value of the key "do" in a step that defines the given names.
-func (p *parser) action(n *yaml.Node, names []Name) Action {
+// action returns the value of the key "do" or "solution" in a step that defines the given names.
+func (p *parser) action(n *yaml.Node, key string, names []Name) Action {
 	if n != nil && n.Kind != yaml.ScalarNode {
-		p.failf(n.Line, `"do" is one action, as in do: kill leader; give each further action its own step`)
+		p.failf(n.Line, `%q is one action, as in %[1]s: kill leader; give each further action its own step`, key)
 		return Action{}
 	}
 	words := splitWords(p.scalar(n))

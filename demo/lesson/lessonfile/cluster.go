@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -28,6 +29,7 @@ func (p *parser) cluster(n *yaml.Node) Cluster {
 		Window:   p.number(keys["window"], "window", 1, WindowMax),
 		Policies: p.destinations(keys["destinations"]),
 	}
+	c.ElectionTimeout = p.electionTimeout(keys["election-timeout"])
 	p.nodes = DefaultNodes
 	if keys["nodes"] != nil {
 		p.nodes = cmp.Or(c.Nodes, NodesMax) // an invalid number must not cause further errors
@@ -37,6 +39,17 @@ func (p *parser) cluster(n *yaml.Node) Cluster {
 		p.queues = DefaultQueues()
 	}
 	return c
+}
+
+func (p *parser) electionTimeout(n *yaml.Node) time.Duration {
+	p.setsElectionTimeout = n != nil
+	text := p.scalar(n)
+	d, _ := time.ParseDuration(text) // 0 after an error
+	if text != "" && (d < ElectionTimeoutMin || d > ElectionTimeoutMax) {
+		p.failf(n.Line, "invalid value %s for election-timeout: use a duration from %s to %s",
+			quote(text), ElectionTimeoutMin, ElectionTimeoutMax)
+	}
+	return d
 }
 
 func (p *parser) syncMode(n *yaml.Node) quorum.Policy {

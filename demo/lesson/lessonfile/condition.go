@@ -46,6 +46,8 @@ func (p *parser) condition(item *yaml.Node, do Action) Condition {
 	switch {
 	case c.Form == FormSameLeader && i < 0:
 		p.failf(c.Line, `"same leader" is true before any fault takes effect: add a time, as in: same leader for 5s`)
+	case c.Form == FormOutage && i > 0:
+		p.failf(c.Line, `"outage" takes no "for": write outage < 2s`)
 	case c.Form == FormWait && i > 0:
 		p.failf(c.Line, `"wait" takes no "for": write wait 5s`)
 	case slices.Contains(c.Nodes, fault.FollowerNode) && (Step{Do: do}).Count(fault.FollowerNode) != 1:
@@ -99,6 +101,8 @@ func (p *parser) parseWords(c *Condition, w []string) {
 	switch m := comparison.FindStringSubmatch(phrase); {
 	case slices.Contains(fixedForms, Form(phrase)):
 		c.Form = Form(phrase)
+	case m != nil && m[1] == "outage":
+		p.parseOutage(c, m[2], m[3], m[4])
 	case m != nil && (!strings.Contains(m[2], " ") || slices.Contains(counterNames(), m[1])):
 		c.Form = FormCounter
 		p.parseCounter(c, m[1], m[2])
@@ -157,6 +161,19 @@ func similarPhrases(w []string) (phrases []string) {
 	return phrases
 }
 
+// parseOutage reads the comparison of an outage with a duration.
+func (p *parser) parseOutage(c *Condition, argument, operator, bound string) {
+	c.Form = FormOutage
+	c.Order = map[string]int{"<": -1, ">": 1}[operator]
+	c.Bound = p.parseDuration(c.Line, bound)
+	if argument != "" || c.Order == 0 {
+		p.failf(c.Line, "compare an outage as in: outage < 2s, or: outage > 2s")
+	}
+	if !p.setsElectionTimeout {
+		p.failf(c.Line, `"outage" needs "election-timeout" under "cluster", because a workshop's default is longer than a demo's`)
+	}
+}
+
 // parseProblem reads a kind, which the name of a node or a queue may follow.
 func (p *parser) parseProblem(c *Condition, w []string) {
 	c.Word = w[0]
@@ -190,7 +207,7 @@ func counterNames() (names []string) {
 // parseCounter reads a counter and its argument, which may be empty.
 func (p *parser) parseCounter(c *Condition, name, argument string) {
 	c.Word = name
-	if !p.oneOf(c.Line, "counter", name, counterNames()) {
+	if !p.oneOf(c.Line, "counter", name, append(counterNames(), "outage")) { // the caller has handled "outage"
 		return
 	}
 	syntax := Counters[slices.Index(counterNames(), name)].Name

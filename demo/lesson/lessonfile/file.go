@@ -27,7 +27,11 @@ const (
 	ConditionsMax = 20  // items of "expect" and of "never"
 	RulesMax      = 50  // destination policies
 	QueueNameMax  = 40  // characters
+	ActionsMax    = 20  // value of "max-actions"
 	DurationMax   = time.Hour
+
+	ElectionTimeoutMin = 400 * time.Millisecond
+	ElectionTimeoutMax = 10 * time.Second
 )
 
 // Defaults for the keys that a file omits.
@@ -37,6 +41,9 @@ const (
 	DefaultSync    = quorum.QuorumDisk
 	DefaultTimeout = 3 * time.Minute
 )
+
+// PaceManual is the pace of a step that waits for a key.
+const PaceManual time.Duration = -1
 
 // DefaultQueues returns the queues of the load, unless a file names others.
 func DefaultQueues() []string { return []string{"orders", "payments"} }
@@ -59,6 +66,8 @@ type Cluster struct {
 	Queues []string
 	Rate   int // messages per second
 	Window int // unconfirmed sends per producer
+
+	ElectionTimeout time.Duration
 	// Policies is a node configuration in YAML whose only key is "destinations". The demo's rules follow those of the file.
 	Policies string
 }
@@ -75,6 +84,11 @@ type Step struct {
 	Expect, Never []Condition
 	Timeout       time.Duration
 	FollowsFault  bool // a fault of an earlier step may still be in effect
+
+	Task       string // what the learner must achieve; Do is then the solution
+	ActionsMax int
+	Show       Picture
+	Pace       time.Duration // positive, zero or [PaceManual]
 }
 
 // Choice is one answer to a question.
@@ -90,7 +104,7 @@ type Name struct {
 	Role string // fault.LeaderNode or fault.FollowerNode
 }
 
-// Action is the value of the key "do".
+// Action is the value of the key "do" or "solution".
 type Action struct {
 	Line int
 	Verb string
@@ -111,7 +125,8 @@ type Condition struct {
 	Nodes []string
 	Queue string // queue of a problem or a counter
 
-	Order  int // result of cmp.Compare(counter, Number) that meets the condition
+	Order  int // result of cmp.Compare(counter, Number), or of cmp.Compare(outage, Bound), that meets the condition
 	Number uint64
+	Bound  time.Duration
 	For    time.Duration // how long the condition must be true; also the time of [FormWait]
 }

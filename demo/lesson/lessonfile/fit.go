@@ -1,6 +1,11 @@
 package lessonfile
 
-import "baton/node/pkg/textfmt"
+import (
+	"cmp"
+	"fmt"
+
+	"baton/node/pkg/textfmt"
+)
 
 // This file counts the lines that the console cannot omit from a step. A test in tui/page/lesson compares the
 // result with the real screen.
@@ -9,6 +14,8 @@ import "baton/node/pkg/textfmt"
 const (
 	paneWidth = 76
 	paneRows  = 19
+
+	audienceRow = 1 // the votes on a question
 )
 
 func (p *parser) checkRows(line int, what string, rows int) {
@@ -16,6 +23,27 @@ func (p *parser) checkRows(line int, what string, rows int) {
 		p.failf(line, "%s does not fit a terminal of 80x24: it needs %d rows, and the screen has %d; shorten it, or split it",
 			what, rows, paneRows)
 	}
+}
+
+// pictureWarnings says if the console omits the picture of a step at 80x24.
+func (p *parser) pictureWarnings(s Step) []string {
+	picture := cmp.Or(s.Show, ShowTimeline)
+	pictureRows := p.nodes + 2 // with the border, or the scales of the diagram
+	switch picture {
+	case ShowElection:
+		pictureRows = max(p.nodes, 2) + 3 // with the border and the column titles
+	case ShowReplay: // until the replay begins
+		picture = ShowTimeline
+	}
+	textRows := stepRows(s)
+	if s.Question != "" {
+		textRows -= audienceRow
+	}
+	if textRows+pictureRows <= paneRows {
+		return nil
+	}
+	return []string{fmt.Sprintf("line %d: a terminal of 80x24 omits the picture %q, because the step needs %d rows, "+
+		"and the picture leaves %d: shorten the step, or split it", s.Line, picture, textRows, paneRows-pictureRows)}
 }
 
 // rows returns the number of lines of texts that are indented by the given number of cells.
@@ -64,13 +92,20 @@ func stepRows(s Step) int {
 	}
 	explanation := rows(0, sample(s.Explain)) + keyRow
 
+	if s.Task != "" {
+		verdict := 1
+		for _, c := range s.Never {
+			verdict = max(verdict, rows(markIndent, "No point, because this has happened: "+sample(c.Text)+". Finish the task."))
+		}
+		task := rows(0, "Task: "+sample(s.Task)) + verdict
+		return title + max(max(story, hint+waiting)+task+checks, verdict+explanation)
+	}
 	if s.Question == "" {
-		if s.Do.Verb == "" { // the text stays on the screen
+		if s.Do.Verb == "" && s.Show != ShowReplay { // the text stays on the screen
 			return title + max(story+checks+waiting, hint+checks+waiting, story+explanation)
 		}
 		return title + max(max(story, hint)+keyRow+checks, hint+checks+waiting, explanation)
 	}
-	const audienceRow = 1
 	choices, longestChoice, verdict, answer := 0, 0, 0, ""
 	for _, c := range s.Choices {
 		choices += rows(itemIndent, sample(c.Text))

@@ -38,6 +38,10 @@ type parser struct {
 	names    []string
 	done     []fault.Verb // actions of the steps so far
 	repairs  []Action     // actions that would undo the faults of the steps so far
+
+	isTalk              bool
+	setsElectionTimeout bool
+	expectsElection     bool // a step so far expects "new leader"
 }
 
 func (p *parser) file(root *yaml.Node) *File {
@@ -57,6 +61,7 @@ func (p *parser) file(root *yaml.Node) *File {
 		Pace:    p.duration(keys["pace"]),
 		Cluster: p.cluster(keys["cluster"]),
 	}
+	p.isTalk = keys["pace"] != nil
 	if f.Rule != "" {
 		p.checkRows(keys["rule"].Line, "the rule", ruleRows(f.Rule))
 	}
@@ -65,6 +70,7 @@ func (p *parser) file(root *yaml.Node) *File {
 	}
 	for _, s := range f.Steps {
 		f.Warnings = append(f.Warnings, p.warnings(s)...)
+		f.Warnings = append(f.Warnings, p.pictureWarnings(s)...)
 	}
 	f.LeavesFaults = len(p.repairs) > 0
 	return f
@@ -109,6 +115,8 @@ func (p *parser) step(n *yaml.Node) Step {
 		Timeout:      p.duration(keys["timeout"]),
 		Names:        p.defineNames(keys["names"]),
 		FollowsFault: len(p.repairs) > 0,
+		Show:         p.picture(keys),
+		Pace:         p.stepPace(keys["pace"]),
 	}
 	if s.Queue != "" {
 		p.checkQueue(keys["queue"].Line, s.Queue)
@@ -117,13 +125,20 @@ func (p *parser) step(n *yaml.Node) Step {
 	s.Hint = p.template(keys["hint"], s.Names)
 	s.Question = p.template(keys["question"], s.Names)
 	s.Choices = p.choices(keys["question"], keys["choices"], s.Names)
-	s.Do = p.action(keys["do"], s.Names)
+	s.Do = p.action(keys["do"], "do", s.Names)
+	p.task(&s, keys)
 	s.Explain = p.template(keys["explain"], nil)
 	for _, item := range p.list(keys["expect"], "expect", 0, ConditionsMax) {
-		s.Expect = append(s.Expect, p.condition(item, s.Do))
+		c := p.condition(item, s.Do)
+		p.expectsElection = p.expectsElection || c.Form == FormNewLeader
+		s.Expect = append(s.Expect, c)
 	}
 	for _, item := range p.list(keys["never"], "never", 0, ConditionsMax) {
-		s.Never = append(s.Never, p.condition(item, s.Do))
+		c := p.condition(item, s.Do)
+		if c.Form == FormOutage {
+			p.failf(c.Line, `"outage" is invalid in "never": move it to "expect", with the opposite comparison`)
+		}
+		s.Never = append(s.Never, c)
 	}
 	if len(s.Never) > 0 && len(s.Expect) == 0 {
 		p.failf(keys["never"].Line, `"never" applies until the last expectation, but the step has none: add one, as in expect: [wait 5s]`)

@@ -39,6 +39,8 @@ var ClusterKeys = []Word{
 		QueuesMax, QueueNameMax, DefaultQueues()[0], DefaultQueues()[1])},
 	{"rate", fmt.Sprintf("Messages per second, from %d to %d; default %d", RateMin, RateMax, DefaultRate)},
 	{"window", fmt.Sprintf("Unconfirmed sends per producer, from 1 to %d; default 1", WindowMax)},
+	{"election-timeout", fmt.Sprintf("Election timeout of the nodes, from `%s` to `%s`. It overrides the demo's and the workshop's",
+		ElectionTimeoutMin, ElectionTimeoutMax)},
 	{"destinations", fmt.Sprintf("List of up to %d destination policies, as in a node's [configuration](configuration.md). "+
 		"Unless one of them matches, the queue `%s` holds %d messages", RulesMax, fault.SmallQueue, fault.SmallQueueMax)},
 }
@@ -48,16 +50,40 @@ var StepKeys = []Word{
 	{"title", "Title of the step. Required"},
 	{"text", "What the learner reads before the action"},
 	{"hint", "Text that the learner can ask for"},
+	{"show", "The step's [picture](#pictures)"},
 	{"queue", "Queue that the timeline shows from this step on"},
 	{"question", "Asks the learner to predict the result"},
 	{"choices", fmt.Sprintf("List of %d to %d answers, of which one is right. They appear in random order", ChoicesMin, ChoicesMax)},
 	{"names", "Gives words to the `leader` or to different `follower`s without a fault, just before the action, " +
 		"as in `{old: leader}`. A name consists of up to 20 letters from a to z, and lasts for the whole lesson"},
 	{"do", "One [action](#actions)"},
+	{"task", "What the learner must achieve in a [task](#tasks). Needs `expect` and `solution`"},
+	{"solution", "One action that solves the task, but without the target `follower`"},
+	{"max-actions", fmt.Sprintf("Actions that a task allows for its point, from 1 to %d; default unlimited", ActionsMax)},
 	{"expect", fmt.Sprintf("List of up to %d [expectations](#expectations)", ConditionsMax)},
 	{"never", "List of expectations that fail the lesson if they become true between the action and the last item of `expect`"},
 	{"timeout", fmt.Sprintf("Limits the step in headless runs and talks; default `%.0fm`", DefaultTimeout.Minutes())},
 	{"explain", "What the learner reads after the last expectation"},
+	{"pace", "Replaces the file's `pace`, which must exist. `manual` waits for a key"},
+}
+
+// Picture is a value of the key "show". The empty value means [ShowTimeline].
+type Picture string
+
+// Pictures of a step.
+const (
+	ShowTimeline    Picture = "timeline"
+	ShowReplication Picture = "replication"
+	ShowElection    Picture = "election"
+	ShowReplay      Picture = "replay"
+)
+
+// Pictures lists the values of the key "show".
+var Pictures = []Word{
+	{string(ShowTimeline), "The timeline of screen 1; the default"},
+	{string(ShowReplication), "The diagram of screen 3"},
+	{string(ShowElection), "The members of screen 2"},
+	{string(ShowReplay), "The step's action: `enter` replays the last failover, and `explain` follows when the replay ends"},
 }
 
 // ChoiceKeys lists the keys of a choice.
@@ -111,6 +137,7 @@ const (
 	FormProblem        Form = "problem KIND [NAME]"
 	FormNoProblem      Form = "no problem KIND [NAME]"
 	FormCounter        Form = "COUNTER > N"
+	FormOutage         Form = "outage < DURATION"
 	FormClient         Form = "client NAME on NODE"
 	FormWait           Form = "wait DURATION"
 )
@@ -128,6 +155,7 @@ var Forms = []Word{
 	{string(FormProblem), "`baton status -o json` lists a problem of that `kind`, for the named node or queue"},
 	{string(FormNoProblem), "It lists no such problem"},
 	{string(FormCounter), "Compares a counter with a number; also with `<` or `=`"},
+	{string(FormOutage), "Compares the latest [outage](#outages) that has ended since the action; also with `>`"},
 	{string(FormClient), "After `connect-idle`: the client `with-heartbeats` or `without-heartbeats` is connected to the node"},
 	{string(FormWait), "That time has passed"},
 }

@@ -156,6 +156,12 @@ func (v *Voter) Guess(choice int) {
 // Act returns [ErrAudience], because only the trainer may inject faults.
 func (v *Voter) Act(context.Context) error { return ErrAudience }
 
+// Solve returns [ErrAudience], because only the trainer may inject faults.
+func (v *Voter) Solve(context.Context) error { return ErrAudience }
+
+// EndReplay does nothing, because the lesson waits for the trainer's replay.
+func (v *Voter) EndReplay() {}
+
 // Start returns [ErrAudience], because only the trainer may start a lesson.
 func (v *Voter) Start(context.Context, string) error { return ErrAudience }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,4 +54,13 @@ func TestOwnClusterInheritsNoSettingOfAFile(t *testing.T) {
 	Prepare(l, &cluster.Config{}, &alone)
 	require.Equal(t, []any{3, lesson.DefaultSync, fault.DemoPolicies}, []any{cfg.Nodes, cfg.Sync, cfg.Policies})
 	require.Equal(t, alone, inWorkshop)
+}
+
+func TestElectionTimeoutOfAFileOverridesTheDemos(t *testing.T) {
+	seat := cluster.Config{ElectionTimeout: 3 * time.Second}
+	require.True(t, canShare(loadFile(t, "", "heal"), seat))
+	l := loadFile(t, "election-timeout: 2s", "heal")
+	require.False(t, canShare(l, seat))
+	Prepare(l, &seat, &load.Config{})
+	require.Equal(t, 2*time.Second, seat.ElectionTimeout)
 }

@@ -13,6 +13,7 @@ import (
 
 	"baton/cmd/batontest"
 	"baton/demo/lesson"
+	"baton/demo/lesson/lessonfile"
 )
 
 // slowEnvironment is a cluster whose leader changes three seconds after each action.
@@ -126,4 +127,24 @@ func TestStartOfTheClusterDoesNotShortenTheFirstText(t *testing.T) {
 	require.False(t, p.observe(v, at(21)))
 	require.False(t, p.observe(v, at(29)))
 	require.True(t, p.observe(v, at(30)))
+}
+
+func TestStepReplacesThePaceOfTheTalk(t *testing.T) {
+	p := pacer{pace: 10 * time.Second, steps: []lesson.Step{{Pace: 2 * time.Second}, {Pace: lessonfile.PaceManual}, {}}}
+	v := &lesson.View{Name: "talk", Steps: slices.Repeat([]lesson.StepView{{Do: "kill n1"}}, 3)}
+	dueAfter := func(step int) int64 {
+		v.Step = step
+		for second := range int64(100) {
+			if p.observe(v, time.Unix(100*int64(step)+second, 0)) {
+				return second
+			}
+		}
+		return -1
+	}
+	require.EqualValues(t, 2, dueAfter(0))
+	require.EqualValues(t, -1, dueAfter(1))
+	require.Equal(t, &lesson.TalkView{Manual: true}, p.view(v))
+	v.Steps[1] = lesson.StepView{Acted: true, Ready: true}
+	require.EqualValues(t, -1, dueAfter(1), "the result waits for a key too")
+	require.EqualValues(t, 10, dueAfter(2))
 }

@@ -46,7 +46,6 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	v := view{Page: p, Frame: f, theme: f.Theme, snap: f.Snap}
 	memberList := memberRows(f.Snap)
-	const borderAndHeader = 3
 	membersHeight := min(max(len(memberList), 2)+borderAndHeader, f.H)
 	if f.Small() {
 		members := v.renderMembers(memberList, f.W, membersHeight)
@@ -63,6 +62,16 @@ func (p *Page) render(f page.Frame) []string {
 		v.renderEvents(f.W, eventsHeight),
 	)
 }
+
+// Members draws the table of members without a cursor, in as many rows as it needs.
+func Members(f page.Frame) []string {
+	v := view{Frame: f, theme: f.Theme, snap: f.Snap}
+	members := memberRows(f.Snap)
+	return v.renderMembers(members, f.W, max(len(members), len(f.Snap.Nodes), 2)+borderAndHeader)
+}
+
+// borderAndHeader is the number of rows that the table of members needs besides the members.
+const borderAndHeader = 3
 
 // decisionHeight returns the preferred height of the decision pane.
 func (v view) decisionHeight() int {
@@ -112,7 +121,7 @@ func upperPaneHeight(want, total int) int {
 }
 
 type view struct {
-	*Page
+	*Page // nil if another screen shows the members
 	page.Frame
 	theme style.Theme
 	snap  *data.Snapshot
@@ -126,7 +135,7 @@ const minStateWidth = 22
 // renderMembers draws the pane with the members of the election group.
 func (v view) renderMembers(members []row, w, h int) []string {
 	tree := &v.snap.Tree
-	box := component.Box{Title: v.membersTitle(), Focus: true}
+	box := component.Box{Title: v.membersTitle(), Focus: v.Page != nil}
 	if tree.Error != "" {
 		cause := component.Cut(tree.Error, 50, v.theme.Glyphs.Ellipsis)
 		box.Right = v.theme.Paint(style.Bad, "as of "+component.FormatTime(v.snap.At, tree.At)+": "+cause)
@@ -205,9 +214,12 @@ func (v view) memberTable(members []row, w int) component.Table {
 			{Title: "SESSION", Width: 16},
 			{Title: "WEIGHT", Width: 6, Right: true},
 		},
-		Cursor: min(v.cursor.At, len(members)-1),
+		Cursor: -1,
 		Focus:  true,
 		Dim:    v.snap.Tree.Error != "",
+	}
+	if v.Page != nil {
+		table.Cursor = min(v.cursor.At, len(members)-1)
 	}
 	for _, r := range members {
 		table.Rows = append(table.Rows, v.memberRow(r))

@@ -43,6 +43,10 @@ func TestLoaderAgreesWithTheLayout(t *testing.T) {
 		expect + "do: heal, explain: LONG",
 		expect + "text: Look., explain: LONG",
 		"do: heal, expect: [{zookeeper is down: LONG}]",
+		expect + "solution: heal, task: LONG",
+		expect + "solution: heal, task: Do it., text: LONG",
+		expect + "solution: heal, task: Do it., hint: LONG",
+		expect + "solution: heal, task: Do it., explain: LONG",
 		expect + question + "text: LONG",
 		expect + question + "hint: LONG",
 		expect + question + "explain: LONG",
@@ -79,7 +83,8 @@ func spareRows(t *testing.T, l lesson.Lesson) int {
 	for _, next := range []func(){
 		func() {},
 		func() { s.Guess(slices.Index(s.View().Steps[0].Choices, "that")) },
-		func() { _ = s.Act(t.Context()) }, // the step may have no action
+		func() { _ = s.Act(t.Context()) },   // the step may have no action
+		func() { _ = s.Solve(t.Context()) }, // the step may have no task
 		func() { cluster.zooKeeperDown = true },
 	} {
 		next()
@@ -91,4 +96,30 @@ func spareRows(t *testing.T, l lesson.Lesson) int {
 	}
 	require.True(t, s.View().Steps[0].Ready)
 	return spare
+}
+
+// The loader warns exactly if the screen omits the picture.
+func TestPictureIsOmittedOnlyAfterAWarning(t *testing.T) {
+	frame := pagetest.New(t, Screen, "lesson", 80, 24).Context.Frame
+	for show, sign := range map[string]string{"timeline": "leader of epoch", "replication": "zookeeper", "election": "LOG POSITION"} {
+		var outcomes []bool
+		for lines := 8; lines < 15; lines++ {
+			path := filepath.Join(t.TempDir(), "fit.yaml")
+			step := "show: " + show + ", do: heal, text: " + strings.Repeat("x", 76*lines)
+			require.NoError(t, os.WriteFile(path, []byte("{title: T, steps: [{title: S, "+step+"}]}"), 0o600))
+			l, err := lesson.Load(path)
+			require.NoError(t, err)
+			s := lesson.NewSession(l, &steadyCluster{}, false)
+			s.Poll(t.Context())
+			d := pagetest.New(t, Screen, "lesson", 80, 24)
+			v := view{Page: &Page{ctx: d.Context}, Frame: frame, t: frame.Theme, s: frame.Snap, l: s.View()}
+			picture := strings.Join(v.renderPicture(frame.W), "\n")
+			assert.Equal(t, len(l.Warnings) > 0, picture == "", "%s above %d lines", show, lines)
+			if lines == 8 {
+				assert.Contains(t, strings.ToLower(picture), strings.ToLower(sign))
+			}
+			outcomes = append(outcomes, picture == "")
+		}
+		assert.Equal(t, []bool{false, true}, slices.Compact(outcomes), show)
+	}
 }

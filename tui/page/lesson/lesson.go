@@ -44,6 +44,8 @@ type Page struct {
 	incident     bool // the previous snapshot showed a hidden fault
 	interrupted  bool // the previous snapshot showed a lesson that the learner had interrupted
 	wrongActions int  // number of wrong actions in the previous snapshot
+
+	task *lesson.TaskView // open task of the previous snapshot; may be nil
 }
 
 // doneMsg is the result of a step's action or of starting a lesson.
@@ -82,7 +84,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			p.selectVisibleRow(catalogOf(l), row)
 		}
 	case page.SnapshotMsg:
-		return p, tea.Batch(p.reportExercise(), p.reportInterruption())
+		return p, tea.Batch(p.reportExercise(), p.reportInterruption(), p.reportTask())
 	case page.OpenMsg:
 		if msg.Item != "" { // a link to a lesson shows that lesson
 			p.contentsOpen = false
@@ -161,7 +163,7 @@ func (p *Page) KeyMap() keymap.Map {
 			Label:       "continue",
 			FooterLabel: enterLabel,
 			Help:        "start or continue the lesson",
-			InFooter:    live.Lesson.InProgress() || enterLabel != "",
+			InFooter:    (live.Lesson.InProgress() && live.Lesson.OpenTask() == nil) || enterLabel != "",
 			Mutates:     true,
 			Disabled:    noRunner,
 			Run:         p.advanceLesson,
@@ -213,7 +215,7 @@ func (p *Page) KeyMap() keymap.Map {
 		},
 	}
 	const afterEnter = 1
-	keys = slices.Insert(keys, afterEnter, p.killKeys(noRunner)...)
+	keys = slices.Insert(keys, afterEnter, slices.Concat(p.killKeys(noRunner), p.taskKeys(noRunner))...)
 	if talkKeys := p.talkKeys(); talkKeys != nil {
 		keys = slices.Replace(keys, 0, afterEnter, talkKeys...)
 	}
@@ -300,6 +302,8 @@ func (p *Page) advanceStep(step data.LessonStep) tea.Cmd {
 	case step.Ready:
 		lessons.Next()
 		return nil
+	case p.ctx.Live.Lesson.OpenTask() != nil && !step.Acted:
+		return p.ctx.Status.Info("this is a task: press x to choose an action, or H to run the solution")
 	case step.Waiting != "":
 		return p.ctx.Status.Info("waiting until " + step.Waiting)
 	case awaitsAnswer:

@@ -41,6 +41,8 @@ func (f *fakeRunner) Guess(choice int) {
 	_ = f.record(fmt.Sprint("guess ", choice))
 }
 func (f *fakeRunner) Next()                        { _ = f.record("next") }
+func (f *fakeRunner) Solve(context.Context) error  { return f.record("solve") }
+func (f *fakeRunner) EndReplay()                   { _ = f.record("end replay") }
 func (f *fakeRunner) Reveal()                      { _ = f.record("reveal") }
 func (f *fakeRunner) TogglePause()                 { _ = f.record("pause") }
 func (f *fakeRunner) ChooseKill(node string) error { return f.record("choose " + node) }

@@ -36,7 +36,7 @@ const (
 	rankRead          // text that the learner has read before the current stage of the step
 	rankContext       // the wait while the hint is shown, and the checks of a passed step
 	rankAnswered      // the question and the chosen answer of a passed step
-	rankStory         // the story while the hint is shown; the timeline leaves room for this rank and the next
+	rankStory         // the story while the hint is shown; the picture shrinks for this rank
 	rankRequired
 )
 
@@ -216,6 +216,7 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	p.addParagraph(rankRequired, style.Strong, s.Title)
 	p.addBlankLine()
 	p.addStory(s, showHint)
+	p.addTask(s)
 	p.addQuestion(s)
 	p.addAction(s)
 	p.addKillHint()
@@ -240,7 +241,7 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 // addStory appends the story of a step, unless the step shows its answer. After the action, or while
 // the hint is shown, the story may be omitted for lack of room.
 func (p *textBuilder) addStory(s data.LessonStep, showHint bool) {
-	showsAnswer := s.Ready && (s.Ask != "" || s.Repair)
+	showsAnswer := s.Ready && (s.Ask != "" || s.Repair || s.Task != nil)
 	if showsAnswer {
 		return
 	}
@@ -425,6 +426,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 			p.addParagraph(rankRequired, style.Text, answer)
 		}
 	}
+	p.addTaskResult(s.Task)
 	p.addComparison(s.Results)
 	p.addParagraph(rankRequired, style.Text, s.Explain)
 	if !p.l.Watched && p.l.Talk == nil {

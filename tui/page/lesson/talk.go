@@ -54,6 +54,8 @@ func (v view) talkStatus() string {
 		return ""
 	case talk.Paused:
 		return v.t.Paint(style.Accent, "paused") + "  "
+	case talk.Manual && !v.l.Watched:
+		return v.t.Paint(style.Accent, "enter continues") + "  "
 	case talk.NextAt.IsZero():
 		return ""
 	}

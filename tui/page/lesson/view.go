@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"baton/demo/lesson/lessonfile"
 	"baton/node/adminapi/failover"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/page"
+	"baton/tui/page/election"
 	"baton/tui/page/failovers"
 	"baton/tui/style"
 	"baton/tui/timeline"
@@ -18,7 +21,7 @@ const (
 	minSideWidth = 30 // of the panes beside the step
 )
 
-// render draws the table of contents, or the timeline above the current step. A wide screen also has panes
+// render draws the table of contents, or a picture above the current step. A wide screen also has panes
 // beside the step.
 func (p *Page) render(f page.Frame) []string {
 	l := f.Snap.Lesson
@@ -34,7 +37,7 @@ func (p *Page) render(f page.Frame) []string {
 	if wide {
 		stepWidth = max(f.W*55/100, min(v.comparisonWidth(), f.W-minSideWidth))
 	}
-	picture := v.renderTimeline(stepWidth)
+	picture := v.renderPicture(stepWidth)
 	h := f.H - len(picture)
 	if !wide {
 		return append(picture, v.renderStep(f.W, h)...)
@@ -54,25 +57,42 @@ func (v view) comparisonWidth() (width int) {
 	return width
 }
 
-// renderTimeline draws the cluster since the start of the lesson, in the rows that the step's text leaves free. The text
-// is w cells wide. The timeline takes about half of the screen, and is omitted if the nodes do not fit.
-func (v view) renderTimeline(w int) []string {
-	inner := component.Box{Pad: true}.Inner(w)
-	text := slices.DeleteFunc(v.buildStep(inner, 0).lines, func(l rankedLine) bool { return l.rank < rankStory || l.text == "" })
-	stepRows := len(text) + 2        // including the border
-	fullHeight := v.H + v.DialogRows // including the rows of an open dialog
-	freeRows := fullHeight - stepRows
-
-	options := timeline.Options{Since: v.l.Begun, Past: v.ctx.ShowsPast()}
-	if q := v.s.QueueByName(v.l.Queue); q != nil {
-		options.Queues = []data.QueueRow{*q}
-	}
+// renderPicture draws the picture of the current step, in the rows that the step's text leaves free. The text is w cells
+// wide. The picture takes at most about half of the screen, and is omitted if the nodes do not fit.
+func (v view) renderPicture(w int) (picture []string) {
 	const borderRows, usualRows = 2, 12
-	h := min(freeRows, max(usualRows, fullHeight/2))
-	if h < len(v.s.Nodes)+borderRows {
+	var show lessonfile.Picture
+	if v.l.InProgress() && !v.awaitsStart() {
+		show = v.l.Steps[v.l.Step].Show
+	}
+	least := len(v.s.Nodes) + borderRows
+	if show == lessonfile.ShowElection {
+		picture = election.Members(v.Frame)
+		least = len(picture)
+	}
+	fullHeight := v.H + v.DialogRows // including the rows of an open dialog
+	text := v.buildStep(component.Box{Pad: true}.Inner(w), 0).lines
+	rowsBeside := func(lowest rank) int {
+		kept := slices.DeleteFunc(slices.Clone(text), func(l rankedLine) bool { return l.rank < lowest || l.text == "" })
+		return fullHeight - len(kept) - borderRows
+	}
+	if rowsBeside(rankRequired) < least {
 		return nil
 	}
-	return timeline.Render(v.Frame, h, options).Cut(v.H).Lines
+	h := max(least, min(rowsBeside(rankStory), max(usualRows, fullHeight/2)))
+
+	switch show {
+	case lessonfile.ShowElection:
+	case lessonfile.ShowReplication:
+		picture = diagram.Render(v.Frame, diagram.Height(len(v.s.Nodes), h), "")
+	default:
+		options := timeline.Options{Since: v.l.Begun, Past: v.ctx.ShowsPast()}
+		if q := v.s.QueueByName(v.l.Queue); q != nil {
+			options.Queues = []data.QueueRow{*q}
+		}
+		return timeline.Render(v.Frame, h, options).Cut(v.H).Lines
+	}
+	return picture[:min(len(picture), v.H)]
 }
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
@@ -84,9 +104,9 @@ func (v view) renderSide(w, h int) (side []string) {
 	if audienceRows > 0 {
 		side = append(side, v.renderAudience(w, min(audienceRows+borderRows, freeRows()))...)
 	}
-	election := v.lessonElection()
-	if election != nil && freeRows() >= failovers.ChartHeight {
-		side = append(side, failovers.Chart(v.Frame, *election, w, failovers.ChartHeight)...)
+	newest := v.lessonElection()
+	if newest != nil && freeRows() >= failovers.ChartHeight {
+		side = append(side, failovers.Chart(v.Frame, *newest, w, failovers.ChartHeight)...)
 	}
 	if freeRows() > borderRows {
 		side = append(side, v.renderStepList(w, min(len(v.l.Steps)+borderRows, freeRows()))...)

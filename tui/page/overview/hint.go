@@ -37,6 +37,20 @@ func (p *Page) hint(f page.Frame) string {
 	return component.Cut(" "+t.Paint(style.Focus, "Next:")+" "+p.nextStep(f, key), f.W, t.Glyphs.Ellipsis)
 }
 
+// taskRows returns the open task of a lesson in at most h rows, or nil. It replaces the hint.
+func taskRows(f page.Frame, h int) []string {
+	task := f.Snap.Lesson.OpenTask()
+	if task == nil || h < 1 {
+		return nil
+	}
+	rows := component.WrapHanging(" "+f.Theme.Paint(style.Focus, "Task:")+" ", task.Text, f.W)
+	if len(rows) > h {
+		rows = rows[:h]
+		rows[h-1] = component.Cut(rows[h-1], f.W-1, "") + f.Theme.Glyphs.Ellipsis
+	}
+	return rows
+}
+
 // replayHint lists the keys that control a replay. The playback of a recording has no live view to return to.
 func (p *Page) replayHint(f page.Frame, key func(string) string) string {
 	keys := f.Theme.Paint(style.Dim, " space pause/play  - slower  + faster")

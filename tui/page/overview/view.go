@@ -88,6 +88,9 @@ func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int
 	if hint != "" && free > 0 {
 		last = []string{hint}
 	}
+	if task := taskRows(f, free-1); task != nil {
+		hint, last = task[0], task
+	}
 	faults := faultRows(f, free-len(last)-1)
 	shareRow := len(last) == 1 && len(faults) == 1 && component.Width(hint+faults[0]) < f.W-1
 	if shareRow {
@@ -141,7 +144,8 @@ func faultRows(f page.Frame, h int) []string {
 		actions = append(actions, sides)
 	}
 	for _, injected := range f.Snap.Faults {
-		if isShownInLane(f.Snap, injected) || sides != "" && injected.Action == data.ActionCut {
+		isCut := injected.Action == data.ActionCut || injected.Action == fault.CutPeers
+		if isShownInLane(f.Snap, injected) || sides != "" && isCut {
 			continue
 		}
 		verb, _ := fault.FindVerb(injected.Action)
