@@ -31,11 +31,14 @@ steps:
       the quorum, and the two running nodes still form one. $aside
 
   - title: Restart the follower
+    show: replication
     text: >
-      The follower restarts and reports where its log ends. The leader sends it the missing records
-      while producers keep sending. The console's demo limits that link for about 6 s, so that you
-      can watch the area shrink.
-    do: start node
+      A follower that returns reports where its log ends, and the leader sends it the missing
+      records. The console limits that link for about 6 s, so that you can watch the log grow.
+    task: Bring $node back in sync.
+    hint: Press x, select $node with the arrow keys, and start it.
+    solution: start node
+    max-actions: 2
     expect:
       - node is follower: the node is a follower again
       - in sync: all nodes are in sync again

@@ -53,7 +53,11 @@ steps:
       redelivery count is stored in the replicated log, so it survives a failover.
 
   - title: Restart the old leader
-    text: The old leader restarts and rejoins as a follower.
-    do: start old
+    show: replication
+    text: The old leader is still down, so the cluster tolerates no further failure.
+    task: Bring all nodes in sync again.
+    hint: Press x, select $old with the arrow keys, and start it.
+    solution: start old
+    max-actions: 2
     expect:
       - in sync: all nodes are in sync again

@@ -21,6 +21,7 @@ steps:
       - client without-heartbeats on leader: both clients are connected to the leader
 
   - title: Pause the leader
+    show: election
     text: >
       SIGSTOP freezes the leader, as if its host were frozen. The leader's connections stay open,
       but it stops sending heartbeats.
@@ -39,6 +40,11 @@ steps:
     explain: >
       The outage lasted $outage. No connection was closed, so the followers had to wait for a
       timeout. This is why a freeze takes longer to detect than a crash.
+
+  - title: Watch the failover again
+    show: replay
+    text: In the replay, compare the time until a follower suspects $old with the time of the election.
+    explain: The election could begin only after the followers had missed the heartbeats of $old.
 
   - title: Check the two clients
     text: >
@@ -61,6 +67,7 @@ steps:
       in every client, for example with the STOMP header heart-beat:1000,1000.
 
   - title: Resume the old leader
+    show: election
     text: The old leader resumes. For a moment, two nodes act as the leader.
     question: What can the old leader still do?
     choices:

@@ -5,11 +5,13 @@ rule: >
   cluster waits and confirms nothing.
 steps:
   - title: Two of three nodes
+    show: replication
     text: >
       A cluster of three nodes tolerates the failure of one node. This lesson shows what the leader
       does when both followers fail.
 
   - title: Kill the first follower
+    show: replication
     text: One follower is killed. This is the failure that the cluster tolerates.
     names: {first: follower}
     do: kill first
@@ -18,6 +20,7 @@ steps:
       - sends confirmed: sends are still confirmed
 
   - title: Kill the second follower
+    show: replication
     text: >
       The second follower is killed too. The leader is still running, and its clients are still
       connected.
@@ -37,11 +40,15 @@ steps:
       disk, and one more failure could lose them. Baton chooses durability over availability.
 
   - title: Restart the followers
-    text: Both followers restart. The quorum is restored as soon as one of them has caught up.
-    do: start-all
+    show: replication
+    text: The leader waits until a second node can store its records.
+    task: Restore the quorum, and bring all nodes in sync.
+    hint: Press x, select a node that is down with the arrow keys, and start it.
+    solution: start-all
+    max-actions: 3
     expect:
       - sends confirmed: sends are confirmed again
       - in sync: all nodes are in sync again
     explain: >
-      Sends were confirmed again as soon as the leader had a quorum. The cluster needed no manual
-      repair.
+      Sends were confirmed again as soon as two nodes had the log. The third node restored the
+      redundancy.

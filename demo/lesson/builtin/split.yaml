@@ -7,11 +7,13 @@ cluster:
   nodes: 5
 steps:
   - title: Five nodes in two rooms
+    show: replication
     text: >
       This cluster has five nodes, so its quorum is three. The leader and one follower stand in one
       room. ZooKeeper and the three other nodes stand in another.
 
   - title: Cut the link between the rooms
+    show: replication
     text: >
       The link fails. $leader keeps its connection to one follower, and the clients can still reach
       every node.
@@ -39,6 +41,7 @@ steps:
       $leader.
 
   - title: Repair the link
+    show: replication
     text: The two rooms can reach each other again. The logs of $old and $mate can end with unconfirmed messages.
     question: What happens to those messages?
     choices:

@@ -5,6 +5,7 @@ rule: >
   message, but clients must reconnect.
 steps:
   - title: Planned maintenance
+    show: election
     text: >
       Before you stop the leader for maintenance, you can transfer leadership to a follower. The
       leader starts an election as soon as that follower has the whole log.

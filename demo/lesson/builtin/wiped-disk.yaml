@@ -5,11 +5,13 @@ rule: >
   elect a leader that lacks confirmed messages.
 steps:
   - title: A new disk is empty
+    show: replication
     text: >
       After a disk replacement, a node has its old name but an empty log. The messages that the node
       had acknowledged to the leader are gone from its disk.
 
   - title: Wipe a follower
+    show: replication
     text: A follower is killed and restarts with an empty data directory.
     question: Can the node vote immediately?
     choices:

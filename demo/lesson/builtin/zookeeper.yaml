@@ -5,11 +5,13 @@ rule: >
   cannot be replaced.
 steps:
   - title: The role of ZooKeeper
+    show: replication
     text: >
       The nodes use ZooKeeper to elect a leader. Messages are replicated directly between the nodes
       and never pass through ZooKeeper.
 
   - title: Stop ZooKeeper
+    show: replication
     text: ZooKeeper is stopped, and every node loses its connection to it.
     question: What will producers notice?
     choices:
@@ -28,6 +30,7 @@ steps:
       the cluster cannot elect a new leader until ZooKeeper is available again.
 
   - title: Restart ZooKeeper
+    show: election
     text: ZooKeeper restarts, and the nodes reconnect to it.
     question: Which node will be the leader?
     choices:
