@@ -430,6 +430,12 @@ func readSource(t *testing.T, dir string) string {
 	return source.String()
 }
 
+// builtinWords lists the first word of each entry that serves only the built-in lessons. The reference has them last.
+var builtinWords = []string{
+	"fill-queue", "drain-queue", "connect-idle", "poison-and-kill", "client", "rejected", "blocked",
+	"$oldest", "$rejected", "$aside", "$problem", "$flags",
+}
+
 // describeLessonFiles returns the tables of the format of lesson files.
 func describeLessonFiles() map[string]any {
 	var actions []lessonfile.Word
@@ -443,17 +449,37 @@ func describeLessonFiles() map[string]any {
 		}
 		actions = append(actions, lessonfile.Word{Name: v.Name + target, Meaning: strings.ToUpper(v.Help[:1]) + v.Help[1:]})
 	}
+	var placeholders, builtin []lessonfile.Word
+	for _, w := range lessonfile.Placeholders {
+		placeholders = append(placeholders, lessonfile.Word{Name: "$" + w.Name, Meaning: w.Meaning})
+	}
+	withoutBuiltin := func(table []lessonfile.Word) (rest []lessonfile.Word) {
+		for _, w := range table {
+			if slices.Contains(builtinWords, strings.Fields(w.Name)[0]) {
+				builtin = append(builtin, w)
+			} else {
+				rest = append(rest, w)
+			}
+		}
+		return rest
+	}
+	actions = withoutBuiltin(actions)
+	forms := withoutBuiltin(lessonfile.Forms)
+	counters := withoutBuiltin(lessonfile.Counters)
+	placeholders = withoutBuiltin(placeholders)
 	return map[string]any{
+		"Builtin":      builtin,
+		"Pictures":     lessonfile.Pictures,
 		"FileKeys":     lessonfile.FileKeys,
 		"ClusterKeys":  lessonfile.ClusterKeys,
 		"StepKeys":     lessonfile.StepKeys,
 		"ChoiceKeys":   lessonfile.ChoiceKeys,
 		"Actions":      actions,
-		"Forms":        lessonfile.Forms,
+		"Forms":        forms,
 		"States":       lessonfile.States,
-		"Counters":     lessonfile.Counters,
+		"Counters":     counters,
 		"Kinds":        "`" + strings.Join(lessonfile.ProblemKinds(), "`, `") + "`.",
-		"Placeholders": lessonfile.Placeholders,
+		"Placeholders": placeholders,
 		"Size":         int64(lessonfile.SizeMax),
 		"Expanded":     int64(lessonfile.ExpandedMax),
 		"Hours":        lessonfile.DurationMax.Hours(),

@@ -22,7 +22,7 @@ func TestExampleLessonLoads(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(string(example[1])+addition), 0o644))
 		l, err := lesson.Load(path)
 		require.NoError(t, err)
-		require.Len(t, l.Steps(), 5)
+		require.Len(t, l.Steps(), 6)
 		require.Equal(t, addition != "", l.Pace > 0)
 	}
 }
