@@ -35,6 +35,7 @@ type View struct {
 	Book    []CatalogEntry // list of all lessons
 	Earlier []View         // final state of the previously run lessons
 	Scores  []Score        // scores of the audience, best first
+	Totals  []Total        `json:",omitempty"` // scores of a workshop's participant, also from earlier clusters
 	Talk    *TalkView      `json:",omitempty"` // nil unless the lesson continues by itself
 	// ClusterFlags holds the flags that select the lesson's own cluster in a baton command. It is empty if the
 	// lesson runs on the demo's cluster.
@@ -80,15 +81,16 @@ func (v *View) AwaitsReplay() bool {
 }
 
 // Grade returns whether step i has been graded, and whether the learner was right. A prediction is
-// graded when its step has passed. A repair is right if no wrong action preceded it. A task is graded when it
-// has passed, or as soon as its point is lost. Viewers get no grade for the trainer's task.
+// graded when its step has passed. A repair is wrong from the first wrong action on. A task is graded when it has
+// passed, or as soon as its point is lost, but not for a viewer. A grade must never change, because a [Scorecard]
+// keeps the first one.
 func (v *View) Grade(i int) (graded, right bool) {
 	s := &v.Steps[i]
 	if s.Task != nil && !v.Watched {
 		return s.Ready || s.Task.Lost != "", s.Ready && s.Task.Lost == ""
 	}
 	if s.Repair {
-		return s.Ready, s.Ready && len(v.WrongActions) == 0
+		return s.Ready || len(v.WrongActions) > 0, s.Ready && len(v.WrongActions) == 0
 	}
 	hasPrediction := s.Ask != "" && s.Guess >= 0
 	answerIsKnown := s.Right >= 0
