@@ -25,6 +25,12 @@ type script struct {
 	problem    string            // text of the last problem that an expectation has found
 	service    service
 	endangered uint64 // latest epoch whose end an action can have caused
+
+	weakSync   bool        // a failover can lose confirmed messages
+	previous   State       // latest state that observe has received
+	injections []injection // oldest first
+	risks      int         // number of actions so far that risk a loss
+	outage     outageState
 }
 
 // leadership is a leader and its epoch.
@@ -44,14 +50,17 @@ type scriptStep struct {
 	endangers bool
 	// foundProblem is true if a condition of this step has found a problem. Its text takes precedence over that of "blocked".
 	foundProblem bool
-	// revise returns the explanation with the latest $outage and $winner. It is nil until such an explanation is shown.
-	revise   func(*State) string
-	replayed bool // the console has ended the replay of this step
+	deferredAt   time.Time // latest time at which an expectation has waited for the detection of a fault
+	// revise returns the explanation with the latest $outage, $winner and $lost. It is nil until such an explanation is shown.
+	revise func(*State) string
+
+	replayed  bool // the console has ended the replay of this step
+	byLearner bool // the learner chooses the actions, so Do is only the solution
 }
 
 // newScript returns the steps of a file for one run.
 func newScript(f *lessonfile.File, syncMode string) (steps []Step) {
-	run := &script{}
+	run := &script{weakSync: !cmp.Or(f.Cluster.Sync, lessonfile.DefaultSync).Durable()}
 	for i, s := range f.Steps {
 		for _, name := range s.Names {
 			run.names = append(run.names, name.Word)
@@ -95,6 +104,7 @@ func (s *scriptStep) compile() Step {
 	for _, c := range s.Expect {
 		step.Checks = append(step.Checks, (&condition{Condition: c, step: s}).check())
 	}
+	step.Checks = append(step.Checks, s.lossChecks()...)
 	for _, c := range s.Never {
 		step.Forbidden = append(step.Forbidden, (&condition{Condition: c, step: s, forbidden: true}).check())
 	}
@@ -238,6 +248,8 @@ func (s *scriptStep) rankFollower(o *Observation, id string, isTarget bool, targ
 // observe notes the leader and the service of the latest state.
 func (r *script) observe(state *State) {
 	r.service.observe(state, r.last.node)
+	r.noteOutage(state)
+	r.noteActions(state)
 	if state.Leader != "" {
 		r.last = leadership{state.Leader, state.Epoch}
 	}
@@ -249,7 +261,10 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	r.observe(&o.Now)
 	s.before = r.last
 	s.begunAt = o.Now.At
-	s.endangers = s.Task != "" || s.canCauseElection(&o.Now, target)
+	s.endangers = s.byLearner || r.canCauseElection(&o.Now, s.Do.Verb, target)
+	if !s.byLearner { // observe notes the learner's actions
+		r.noteAction(s.Do.Verb, target, &o.Now)
+	}
 	if s.endangers {
 		r.endangered = r.last.epoch
 	}
@@ -258,6 +273,7 @@ func (s *scriptStep) begin(o *Observation, target string) {
 	}
 	if s.isFirst || s.Do.Verb != "" {
 		r.unreplaced = r.last
+		r.claimOutage()
 	}
 	if s.isFirst || s.Do.Verb == "wipe" {
 		r.disks = map[string]string{}
@@ -269,13 +285,13 @@ func (s *scriptStep) begin(o *Observation, target string) {
 
 // canCauseElection reports whether the action on the target, together with the earlier faults, affects the leader or
 // its quorum.
-func (s *scriptStep) canCauseElection(state *State, target string) bool {
-	if s.Do.Verb == "transfer" || s.Do.Verb == blackout || (s.Do.Verb == slowAll && target == "") {
+func (r *script) canCauseElection(state *State, verb, target string) bool {
+	if verb == "transfer" || verb == blackout || (verb == slowAll && target == "") {
 		return true
 	}
 	isAffected := func(n Node) bool { return !n.Up || hasDefect(state, n.ID) || fault.Includes(target, n.ID) }
 	unaffected := slices.DeleteFunc(slices.Clone(state.Nodes), isAffected)
-	return isAffected(state.Node(s.run.last.node)) || len(unaffected) < quorum.Size(len(state.Nodes))
+	return isAffected(state.Node(r.last.node)) || len(unaffected) < quorum.Size(len(state.Nodes))
 }
 
 // hasNewTransfer reports whether a leadership transfer has begun that no earlier step has caused.
@@ -288,7 +304,7 @@ func (r *script) hasNewTransfer(o *Observation) bool {
 // followTransfer moves the name of a transfer's target to the new leader, because a learner can leave the choice to
 // the old leader.
 func (s *scriptStep) followTransfer(o *Observation) {
-	isTransfer := s.Do.Verb == "transfer" && len(s.Do.Targets) == 1 && s.Task == "" // a task states which node must lead
+	isTransfer := s.Do.Verb == "transfer" && len(s.Do.Targets) == 1 && !s.byLearner // a task states which node must lead
 	if !isTransfer || !o.LearnerActed || o.Now.Leader == "" || o.Now.Leader == s.before.node {
 		return
 	}

@@ -18,8 +18,11 @@ import (
 // ordinary action. Without a console, there is no replay.
 func (s *Session) adaptStep(step Step) Step {
 	if s.auto || s.lesson.Pace > 0 {
-		step.Story = strings.TrimSpace(step.Story + " " + step.Task)
+		step.Story = strings.TrimSpace(step.Story + "\n" + step.Task)
 		step.Task = ""
+	}
+	if step.Task != "" {
+		step.script.byLearner = true
 	}
 	if s.auto && step.Verb == VerbReplay {
 		step.Label = "skip the replay"
@@ -102,6 +105,7 @@ func (s *Session) Solve(ctx context.Context) error {
 		v.Acted = true
 	}
 	target := step.Target(&m.observation)
+	step.script.run.noteAction(step.script.Do.Verb, target, &m.observation.Now)
 	err := s.runAction(ctx, step.Verb, target)
 	if err == nil {
 		v.Action = joinActions(v.Action, step.describeAction(target)+" (the solution)")

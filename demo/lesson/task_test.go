@@ -271,3 +271,25 @@ func TestStepStartsTheRestOfAGroup(t *testing.T) {
 		assert.Equal(t, []string{"kill n2+n3", "start n3"}, s.did)
 	})
 }
+
+func TestClaimInATaskWaitsForTheDetectionOfTheActualFault(t *testing.T) {
+	l := steps(t, "task: Do it., solution: pause zookeeper, expect: [all is connected, wait 1s]")
+	for name, c := range map[string]struct {
+		act    func(*stage)
+		passes bool
+	}{
+		"the learner's fault": {func(s *stage) { s.act("heal"); s.act("cut-zookeeper n2") }, false},
+		"the solution":        {func(s *stage) { require.NoError(s.t, s.Solve(s.t.Context())) }, false},
+		"no fault":            {func(s *stage) { s.act("heal") }, true},
+	} {
+		onStage(t, l, false, func(s *stage) {
+			s.pass(poll)
+			s.UserIsActing = true
+			c.act(s)
+			s.UserIsActing = false
+			s.Defects = []fault.Defect{{Part: fault.PartNetwork, Node: "n2"}}
+			s.pass(3 * time.Second)
+			assert.Equal(t, c.passes, s.step(0).Ready, name)
+		})
+	}
+}

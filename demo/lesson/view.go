@@ -132,10 +132,10 @@ func (v *View) Passed() bool {
 	return !isExercise || score.Right == score.Asked
 }
 
-// StepView is the display state of one step.
+// StepView is the display state of one step. A field with the tag text:"lines" can contain line feeds.
 type StepView struct {
 	Title   string
-	Story   string
+	Story   string `text:"lines"`
 	Ask     string
 	Choices []string
 	Right   int    // index of the correct choice; -1 until the step has passed
@@ -143,10 +143,10 @@ type StepView struct {
 	Do      string // description of the pending action; empty if there is none
 	Action  string // description of the performed action
 	Acted   bool
-	Repair  bool // the learner must repair a hidden fault
-	Hint    string
+	Repair  bool   // the learner must repair a hidden fault
+	Hint    string `text:"lines"`
 	Checks  []CheckView
-	Explain string // explanation; set after all checks have passed
+	Explain string `text:"lines"` // explanation; set after all checks have passed
 	Ready   bool   // all checks have passed, so the learner may continue
 
 	// Task is nil unless the learner must find the action of the step. It is nil in headless runs and in talks.
@@ -176,7 +176,7 @@ type StepView struct {
 
 // TaskView is the display state of a task, which is worth one point.
 type TaskView struct {
-	Text       string   // what the learner must achieve
+	Text       string   `text:"lines"` // what the learner must achieve
 	Open       bool     // the cluster has become ready for the task, so actions count
 	Actions    []string `json:",omitempty"` // the learner's actions, oldest first
 	ActionsMax int      `json:",omitempty"` // actions that the point allows; 0 means unlimited

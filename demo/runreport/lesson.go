@@ -22,6 +22,8 @@ type Lesson struct {
 type LessonStep struct {
 	Title       string   `json:"title"`
 	Story       string   `json:"story"`
+	Task        string   `json:"task,omitempty"`
+	TaskResult  string   `json:"task_result,omitempty"` // sentence that says whether the task has earned its point
 	Question    string   `json:"question,omitempty"`
 	Choices     []string `json:"choices,omitempty"`
 	WhyWrong    []string `json:"why_wrong,omitempty"` // reason against each choice; empty for the correct one
@@ -71,6 +73,8 @@ func (s LessonStep) closingParagraphs() []string {
 // lists the wrong actions instead.
 func (s LessonStep) resultText() string {
 	switch {
+	case s.Task != "":
+		return s.TaskResult
 	case len(s.Wrong) > 0:
 		return "Actions that did not repair the fault: " + strings.Join(s.Wrong, ", ") + "."
 	case s.Answer == "": // the step has no question, or has not passed
@@ -107,7 +111,10 @@ func (l Lesson) Text() string {
 
 // writeText writes the body of a step as plain text.
 func (s LessonStep) writeText(b *strings.Builder) {
-	writeWrapped(b, "     ", s.Story)
+	writeLines(b, "     ", s.Story)
+	if s.Task != "" {
+		writeLines(b, "     ", "Task: "+s.Task)
+	}
 	if s.Question != "" {
 		writeWrapped(b, "     ? ", s.Question)
 	}
@@ -123,7 +130,17 @@ func (s LessonStep) writeText(b *strings.Builder) {
 	}
 	b.WriteString(s.Results.Text("     "))
 	for _, t := range s.closingParagraphs() {
-		writeWrapped(b, "     ", t)
+		writeLines(b, "     ", t)
+	}
+}
+
+// writeLines writes wrapped and indented text, and keeps its line breaks.
+func writeLines(b *strings.Builder, indent, text string) {
+	for line := range strings.Lines(text) {
+		if line == "\n" {
+			b.WriteString(line)
+		}
+		writeWrapped(b, indent, line)
 	}
 }
 
@@ -153,7 +170,10 @@ func (l Lesson) Markdown() string {
 // writeMarkdown writes the body of a step as Markdown.
 func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	if s.Story != "" {
-		fmt.Fprintf(b, "\n%s\n", escapeMarkdown(s.Story))
+		fmt.Fprintf(b, "\n%s\n", escapeMarkdownLines(s.Story))
+	}
+	if s.Task != "" {
+		fmt.Fprintf(b, "\n**Task:** %s\n", escapeMarkdownLines(s.Task))
 	}
 	if s.Question != "" {
 		fmt.Fprintf(b, "\n**%s**\n\n", escapeMarkdown(s.Question))
@@ -173,7 +193,7 @@ func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	s.Results.writeMarkdown(b)
 	for _, t := range s.closingParagraphs() {
 		if t != "" {
-			fmt.Fprintf(b, "\n%s\n", escapeMarkdown(t))
+			fmt.Fprintf(b, "\n%s\n", escapeMarkdownLines(t))
 		}
 	}
 }

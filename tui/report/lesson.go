@@ -104,6 +104,15 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		Observed: []string{},
 		Results:  s.Results,
 	}
+	if task := s.Task; task != nil {
+		out.Task = task.Text
+		switch {
+		case task.Lost != "":
+			out.TaskResult = "No point, because " + task.Lost + "."
+		case s.Ready:
+			out.TaskResult = "Solved."
+		}
+	}
 	for _, c := range s.Checks {
 		if c.OK {
 			out.Observed = append(out.Observed, c.Text)

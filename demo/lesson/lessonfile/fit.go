@@ -49,7 +49,7 @@ func (p *parser) pictureWarnings(s Step) []string {
 // rows returns the number of lines of texts that are indented by the given number of cells.
 func rows(indent int, texts ...string) (count int) {
 	for _, text := range texts {
-		count += len(textfmt.WrapAll(text, paneWidth-indent))
+		count += len(textfmt.WrapLines(text, paneWidth-indent))
 	}
 	return count
 }

@@ -40,10 +40,15 @@ func (p *Page) hint(f page.Frame) string {
 // taskRows returns the open task of a lesson in at most h rows, or nil. It replaces the hint.
 func taskRows(f page.Frame, h int) []string {
 	task := f.Snap.Lesson.OpenTask()
-	if task == nil || h < 1 {
+	if task == nil || task.Text == "" || h < 1 {
 		return nil
 	}
-	rows := component.WrapHanging(" "+f.Theme.Paint(style.Focus, "Task:")+" ", task.Text, f.W)
+	var rows []string
+	head := " " + f.Theme.Paint(style.Focus, "Task:") + " "
+	for _, line := range textfmt.WrapLines(task.Text, f.W-component.Width(head)) {
+		rows = append(rows, head+line)
+		head = strings.Repeat(" ", component.Width(head))
+	}
 	if len(rows) > h {
 		rows = rows[:h]
 		rows[h-1] = component.Cut(rows[h-1], f.W-1, "") + f.Theme.Glyphs.Ellipsis
