@@ -38,7 +38,7 @@ func showStep(m *Model, step data.LessonStep) {
 
 func TestTaskIsOnTheOverviewAndBarsUndo(t *testing.T) {
 	source, lessons := &fakeSource{}, &stepRecorder{}
-	m := startModel(Config{Launched: true, Theme: plain(), Source: source, Lesson: lessons}, tuitest.Healthy(), 80, 24)
+	m := startModel(Config{Launched: true, Theme: plain(), Source: source, Lesson: lessons}, tuitest.MustState("healthy"), 80, 24)
 	settle(t, m, "x", "k", "y")
 	require.Len(t, source.did, 1)
 	text := strings.Repeat("Restore the quorum. ", 5) + "Then rest."
@@ -100,7 +100,7 @@ func TestPaletteAcceptsGroups(t *testing.T) {
 		"pause follower + follower": "pause n2+n3?",
 	} {
 		source := &fakeSource{}
-		m := startModel(Config{Launched: true, Theme: plain(), Source: source}, tuitest.Healthy(), 120, 30)
+		m := startModel(Config{Launched: true, Theme: plain(), Source: source}, tuitest.MustState("healthy"), 120, 30)
 		enterCommand(t, m, query)
 		require.Contains(t, m.View(), strings.TrimSuffix(says, "?"), query)
 		settle(t, m, "y")

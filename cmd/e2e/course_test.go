@@ -117,6 +117,8 @@ var ownActions = map[string]string{
 	"Kill the first follower":  "kill follower",
 	"Kill the second follower": "kill follower",
 	"Restart the followers":    "undo",
+	"Restore the redundancy":   "undo",
+	"End the maintenance":      "undo",
 	"Stop ZooKeeper":           "stop zookeeper",
 	"Restart ZooKeeper":        "undo",
 	"Wipe a follower":          "wipe follower",
@@ -187,6 +189,14 @@ func (s *student) takeLesson(mayStray bool) bool {
 			_ = s.perform("undo") // a process can end or start in the meantime
 		case step.Ready:
 			s.leaveStep(v)
+		case v.OpenTask() != nil && s.strayed: // the solution does not repair the stray action
+			return false
+		case v.OpenTask() != nil && !step.Acted:
+			if !s.actAlone(v.Step, step.Title) {
+				require.NoError(s.t, s.course.Solve(within(s.t)), s.name)
+			}
+		case v.AwaitsReplay():
+			s.course.EndReplay()
 		case step.Do != "":
 			s.act(v.Step, step)
 		}

@@ -86,3 +86,18 @@ func TestHandoutOpensWithTheLessonAndItsScore(t *testing.T) {
 	require.Regexp(t, order, r.Text())
 	require.Regexp(t, order, r.Markdown())
 }
+
+func TestHandoutHasTheResultOfEachTask(t *testing.T) {
+	s := tuitest.Lesson()
+	s.Lesson.Step = 2
+	s.Lesson.Steps = []data.LessonStep{
+		{Task: &lesson.TaskView{Text: "Restore the quorum."}, Action: "start n2", Ready: true},
+		{Task: &lesson.TaskView{Text: "Stop a node.", Lost: "the solution was used"}, Ready: true},
+		{Task: &lesson.TaskView{Text: "Start it."}},
+	}
+	r := report.New(s, s.Events, s.At)
+	for _, text := range []string{r.Text(), r.Markdown()} {
+		require.Regexp(t, `(?s)Restore the quorum.*start n2.*Solved\..*Stop a node.*No point, because the solution was used.*Start it`, text)
+		require.Equal(t, 1, strings.Count(text, "Solved."))
+	}
+}

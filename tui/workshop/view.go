@@ -316,7 +316,7 @@ func ungradedAnswer(s data.LessonStep, wrongActions []string) answer {
 		if s.Task.Lost != "" {
 			text += " No point, because " + s.Task.Lost + "."
 		}
-		return answer{mark: "task", text: component.Clean(text)}
+		return answer{mark: "t", text: component.Clean(text)}
 	case s.Repair && len(wrongActions) > 0:
 		list := component.Clean(strings.Join(wrongActions, ", "))
 		return answer{

@@ -63,3 +63,17 @@ func TestScoreStaysBetweenLessons(t *testing.T) {
 	seat.Snapshot.Lesson.Earlier = nil
 	require.Contains(t, m.seatCells(seat), "1/1", "after a reset")
 }
+
+func TestTableMarksTasks(t *testing.T) {
+	l := &data.Lesson{Name: "lab", Step: 2, Steps: []data.LessonStep{
+		{Task: &lesson.TaskView{}, Ready: true},
+		{Task: &lesson.TaskView{Lost: "the solution was used"}, Ready: true},
+		{Task: &lesson.TaskView{Open: true}},
+	}}
+	var card lesson.Scorecard
+	card.Record(l)
+	l.Totals = card.Totals()
+	_, answers, score := lessonCells(style.New(style.Plain, false, false), l)
+	require.Equal(t, "t✓ t✗ t", answers)
+	require.Equal(t, "1/2", score)
+}

@@ -36,7 +36,7 @@ steps:
       A follower that returns reports where its log ends, and the leader sends it the missing
       records. The console limits that link for about 6 s, so that you can watch the log grow.
     task: Bring $node back in sync.
-    hint: Press x, select $node with the arrow keys, and start it.
+    hint: Press x, select $node with left or right, and start it.
     solution: start node
     max-actions: 2
     expect:

@@ -56,7 +56,7 @@ steps:
     show: replication
     text: The old leader is still down, so the cluster tolerates no further failure.
     task: Bring all nodes in sync again.
-    hint: Press x, select $old with the arrow keys, and start it.
+    hint: Press x, select $old with left or right, and start it.
     solution: start old
     max-actions: 2
     expect:

@@ -12,7 +12,7 @@ steps:
   - title: A follower crashes first
     show: replication
     text: Just before the maintenance, a follower on another host crashes.
-    question: Can you stop $leader now?
+    question: Can you still stop $leader after the crash?
     choices:
       - right: no, one node would be left
       - wrong: yes, after a transfer of the leadership
@@ -28,8 +28,9 @@ steps:
 
   - title: Restore the redundancy
     show: replication
+    text: The maintenance must wait until a quorum remains without $host.
     task: Prepare the cluster, so that it can do without $host.
-    hint: Press x, select $other with the arrow keys, and start it.
+    hint: Press x, select $other with left or right, and start it.
     solution: start other
     max-actions: 2
     expect:
@@ -42,7 +43,7 @@ steps:
     show: election
     text: Only the leader serves clients. If you move the leadership first, you choose when they reconnect.
     task: Make $other the leader.
-    hint: Press x, select $other with the arrow keys, and transfer the leadership to it.
+    hint: Press x, select $other with left or right, and transfer the leadership to it.
     solution: transfer other
     max-actions: 2
     expect:
@@ -53,8 +54,9 @@ steps:
     explain: $other leads epoch $epoch, and $host has no clients any more.
 
   - title: Take the host out of service
-    task: Shut $host down, while the cluster keeps confirming sends.
-    hint: Press x, select $host with the arrow keys, and stop it.
+    text: A follower serves no client, so no client notices when it stops.
+    task: Take $host down, while the cluster keeps confirming sends.
+    hint: Press x, select $host with left or right, and stop it.
     solution: stop host
     max-actions: 2
     expect:
@@ -67,7 +69,7 @@ steps:
     show: replication
     text: The update is installed, and the host has booted.
     task: Bring all nodes in sync again.
-    hint: Press x, select $host with the arrow keys, and start it.
+    hint: Press x, select $host with left or right, and start or resume it.
     solution: start host
     max-actions: 2
     expect:

@@ -43,7 +43,7 @@ steps:
     show: replication
     text: The leader waits until a second node can store its records.
     task: Restore the quorum, and bring all nodes in sync.
-    hint: Press x, select a node that is down with the arrow keys, and start it.
+    hint: Press x, select a node that is down with left or right, and start it.
     solution: start-all
     max-actions: 3
     expect:

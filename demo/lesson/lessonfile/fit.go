@@ -95,7 +95,7 @@ func stepRows(s Step) int {
 	if s.Task != "" {
 		verdict := 1
 		for _, c := range s.Never {
-			verdict = max(verdict, rows(markIndent, "No point, because this has happened: "+sample(c.Text)+". Finish the task."))
+			verdict = max(verdict, rows(markIndent, "No point, because this has happened: "+sample(c.Text)+". The task stays open."))
 		}
 		task := rows(0, "Task: "+sample(s.Task)) + verdict
 		return title + max(max(story, hint+waiting)+task+checks, verdict+explanation)

@@ -101,7 +101,7 @@ func spareRows(t *testing.T, l lesson.Lesson) int {
 // The loader warns exactly if the screen omits the picture.
 func TestPictureIsOmittedOnlyAfterAWarning(t *testing.T) {
 	frame := pagetest.New(t, Screen, "lesson", 80, 24).Context.Frame
-	for show, sign := range map[string]string{"timeline": "leader of epoch", "replication": "zookeeper", "election": "LOG POSITION"} {
+	for show, sign := range map[string]string{"timeline": "confirmed", "replication": "zookeeper", "election": "LOG POSITION"} {
 		var outcomes []bool
 		for lines := 8; lines < 15; lines++ {
 			path := filepath.Join(t.TempDir(), "fit.yaml")

@@ -64,7 +64,7 @@ func (p *textBuilder) addTask(s data.LessonStep) {
 	case p.l.Watched:
 		p.addParagraph(rankRequired, style.Dim, "The trainer solves this task.")
 	case task.Lost != "":
-		p.addWarning("No point, because " + task.Lost + ". Finish the task.")
+		p.addWarning("No point, because " + task.Lost + ". The task stays open.")
 	case task.ActionsMax > 0:
 		p.addKeyHint("x", fmt.Sprintf("choose an action (%d of %d used)", len(task.Actions), task.ActionsMax))
 	default:
