@@ -393,7 +393,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	t.Run("durable subscriptions", func(t *testing.T) {
 		me := connect(t, c, "client-id:me")
 		consume(t, me, "/topic/news.>", "activemq.subscriptionName:all the news", "selector:n > 0")
-		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +- +"n > 0"$`, run(t, "", "subscription", "list").stdout)
+		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +- +- +- +"n > 0"$`, run(t, "", "subscription", "list").stdout)
 		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1,
 			`subscription "all the news" of client "me" has an active consumer`)
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))

@@ -317,7 +317,7 @@ func (c *frozenCluster) checkJMS(t *testing.T) {
 // checkSubscriptions publishes to the stored selectors before their subscribers return.
 func (c *frozenCluster) checkSubscriptions(t *testing.T) {
 	subscriptions := c.ask(t, "subscription", "list")
-	c.check(t, "subscriptions", subscriptions)
+	c.check(t, "subscriptions", subscriptions, "offline_ms", "offline_at_least", "oldest_ms")
 	c.send(t, "/topic/news", "new, in eu", "region:eu")
 	c.send(t, "/topic/news", "new, in us", "region:us")
 	c.send(t, "/topic/news", "new, with equal properties", "region:x", "eu:x")

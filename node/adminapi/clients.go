@@ -29,6 +29,11 @@ type Connection struct {
 	SendRate    float64 `json:"send_rate"`    // increase of Sent per second, over the last 5 seconds
 	ReceiveRate float64 `json:"receive_rate"` // increase of Delivered per second, over the last 5 seconds
 
+	// IdleMS is the time since the last send, delivery, acknowledgement, commit or rollback, to within a second. It is nil
+	// if the leader does not report it. IdleAtLeast means that the connection has had none, so IdleMS is its age.
+	IdleMS      *int64 `json:"idle_ms,omitempty"`
+	IdleAtLeast bool   `json:"idle_at_least,omitempty"`
+
 	Unacked   int   `json:"unacknowledged"`    // delivered but unacknowledged messages
 	UnackedMS int64 `json:"unacknowledged_ms"` // age of the oldest unacknowledged delivery
 	Unread    int   `json:"unread_bytes"`      // bytes waiting to be written to the client

@@ -199,6 +199,13 @@ type Subscription struct {
 	Consumers   int    `json:"consumers"`
 	// Generation changes if the subscription is deleted and created again.
 	Generation uint64 `json:"generation,omitempty"`
+
+	// OfflineMS is the time since the last consumer left. It is nil if there is a consumer, or if the leader does not report
+	// it. OfflineAtLeast means that this leader has seen no consumer, so OfflineMS is the time since its election.
+	OfflineMS      *int64 `json:"offline_ms,omitempty"`
+	OfflineAtLeast bool   `json:"offline_at_least,omitempty"`
+	// OldestMS is the time since the oldest message was stored. It is nil if there is none, or if the time is unknown.
+	OldestMS *int64 `json:"oldest_ms,omitempty"`
 }
 
 // queuePath returns the URL path for an operation on a queue. The name may contain any character.

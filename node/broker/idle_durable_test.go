@@ -155,3 +155,41 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 		require.Equal(t, "t.>", left[0].Name)
 	})
 }
+
+func TestSubscriptionReportsItsOfflineTime(t *testing.T) {
+	runOfflineTest(t, func(x *offlineTest) {
+		after := func(d time.Duration) []string {
+			batontest.AdvanceClock(d)
+			s := x.b.Admin().DurableSubscriptionsWithTimes()[0]
+			return []string{s.Offline().String(), s.OldestText()}
+		}
+		require.Equal(x, []string{"10m00s", "10m00s"}, after(10*time.Minute))
+
+		x.b.Close()
+		x.startLeader()
+		require.Equal(x, []string{"at least 5m00s", "15m00s"}, after(5*time.Minute))
+
+		c := x.connect()
+		require.Equal(x, []string{"unknown", "16m00s"}, after(time.Minute), "it is not offline")
+		require.NoError(x, c.sess.Close(false))
+		require.Equal(x, []string{"2m00s", "18m00s"}, after(2*time.Minute))
+	})
+}
+
+func TestConsumerGroupIsOfflineSinceItsLastConsumerLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const queue = "Consumer.A.VirtualTopic.t"
+		b := brokertest.NewLog().Broker(t)
+		c := attach(t, b)
+		first := c.consumeWhere(t, queue, "")
+		c.sendBody(t, "/topic/VirtualTopic.t", "1")
+		wildcard := c.consumeWhere(t, ">", "")
+		for _, sub := range []*broker.Subscription{first, wildcard} {
+			batontest.AdvanceClock(time.Hour)
+			require.Nil(t, b.Admin().DurableSubscriptionsWithTimes()[0].OfflineMS)
+			c.sess.Unsubscribe(sub)
+		}
+		batontest.AdvanceClock(time.Minute)
+		require.Equal(t, "1m00s", b.Admin().DurableSubscriptionsWithTimes()[0].Offline().String())
+	})
+}

@@ -244,6 +244,16 @@ func (l *List[T]) SetFilter(text string) tea.Cmd {
 // Rearrange builds the rows again, after a change that affects [ListSpec.Arrange].
 func (l *List[T]) Rearrange() { l.Cursor.setPage(l.buildRows(), Keys(l.result.Elsewhere, l.Key)) }
 
+// Reorder is like [List.Rearrange] for a new sort order. A cursor in the first row stays there, and any other moves with
+// its item.
+func (l *List[T]) Reorder() {
+	wasFirst := l.Cursor.At == 0
+	l.Rearrange()
+	if wasFirst {
+		l.Cursor.Move(Top, len(l.Rows()), 1)
+	}
+}
+
 // buildRows sets l.rows, and returns their keys.
 func (l *List[T]) buildRows() []string {
 	l.rows = slices.Clone(l.result.Rows)

@@ -35,6 +35,9 @@ func clientListCommand() *cobra.Command {
 		Long: `List the clients that are connected to the leader. Clients with the most
 unacknowledged messages come first.
 
+IDLE is the time since the last send, delivery, acknowledgement, commit or rollback.
+It says "at least" if the connection has had none, for example since a failover.
+
 The column RISKS names client settings that can lose or duplicate messages, or
 prolong an outage. Each risk is explained below the table, with its remedy. Risks
 do not change the exit code.
@@ -105,7 +108,7 @@ func escapeConnection(c *adminapi.Connection) {
 // now is the time on the leader's clock.
 func printClients(out io.Writer, list []adminapi.Connection, now time.Time) error {
 	w := textfmt.NewTable(out)
-	fmt.Fprintln(w, "ID\tREMOTE\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECV/S\tSEND/S\tCONNECTED\tSUBSCRIPTIONS\tRISKS")
+	fmt.Fprintln(w, "ID\tREMOTE\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECV/S\tSEND/S\tCONNECTED\tIDLE\tSUBSCRIPTIONS\tRISKS")
 	for _, c := range list {
 		fmt.Fprintln(w, formatClientRow(c, now))
 	}
@@ -136,8 +139,8 @@ func formatClientRow(c adminapi.Connection, now time.Time) string {
 		subscriptions += fmt.Sprintf(" and %d more", c.Subscriptions-1)
 	}
 	risks := cmp.Or(strings.Join(c.RiskCodes(), ","), "-")
-	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s",
-		c.ID, c.Remote, name, c.Protocol, c.Unacked, oldest, c.ReceiveRate, c.SendRate, connected, subscriptions, risks)
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s\t%s",
+		c.ID, c.Remote, name, c.Protocol, c.Unacked, oldest, c.ReceiveRate, c.SendRate, connected, c.Idle(), subscriptions, risks)
 }
 
 // quoteOrDash quotes a name from a client, or returns "-" if it is empty.

@@ -21,8 +21,13 @@ func SubscriptionCommands() []*cobra.Command {
 func subscriptionListCommand() *cobra.Command {
 	var operator cli.OperatorFlags
 	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List durable subscriptions with their topic, depth and owner",
+		Use:   "list",
+		Short: "List durable subscriptions with their topic, depth and owner",
+		Long: `List the durable subscriptions, and the consumer queues of virtual topics.
+
+OFFLINE is the time since the last consumer left. It says "at least" if that was
+before the last election. OLDEST is the age of the oldest message, which an
+election does not change.`,
 		Example: "  baton subscription list",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Subscriptions(cmd.Context())
@@ -34,7 +39,7 @@ func subscriptionListCommand() *cobra.Command {
 					escapeSubscription(&list[i])
 				}
 			}
-			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tOWNER\tSELECTOR", subscriptionRow)
+			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tOFFLINE\tOLDEST\tOWNER\tSELECTOR", subscriptionRow)
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -70,8 +75,12 @@ func subscriptionRow(s adminapi.Subscription) string {
 		selector = `"` + escape.Name(s.Selector) + `"`
 	}
 	owner := cmp.Or(escape.Name(s.Owner), "-")
-	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s\t%s",
-		clientID, name, destination.Display(s.Destination), s.Depth, s.Consumers, owner, selector)
+	offline := "-"
+	if s.Consumers == 0 {
+		offline = s.Offline().String()
+	}
+	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s",
+		clientID, name, destination.Display(s.Destination), s.Depth, s.Consumers, offline, s.OldestText(), owner, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {

@@ -277,7 +277,7 @@ func (o Operator) Unblock(id uint64) (adminapi.Block, error) {
 
 func (o Operator) Subscriptions() ([]adminapi.Subscription, error) {
 	return callBroker(o, skipIndexWait, func(a *broker.Admin) ([]adminapi.Subscription, error) {
-		return a.DurableSubscriptions(), nil
+		return a.DurableSubscriptionsWithTimes(), nil
 	})
 }
 

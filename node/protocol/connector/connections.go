@@ -29,12 +29,16 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	s.mu.Unlock()
 	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
 	var list []adminapi.Connection
+	now := time.Now()
 	for _, c := range conns {
 		info := c.info.Load()
 		if info == nil {
 			continue
 		}
 		described := c.describeConn(info, queue)
+		idle, atLeast := c.updateIdle(now)
+		described.IdleMS = new(idle.Milliseconds())
+		described.IdleAtLeast = atLeast
 		if queue == "" || described.Subscriptions > 0 {
 			list = append(list, described)
 		}
@@ -43,13 +47,16 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 }
 
 // MessageCounts returns the number of messages that each connection has sent and received, by
-// connection ID. It is much cheaper than [Server.Connections].
+// connection ID. It is much cheaper than [Server.Connections]. It also updates the idle times, which are as precise
+// as the interval between two calls.
 func (s *Server) MessageCounts() map[uint64]rates.Counts {
 	s.mu.Lock()
 	conns := slices.Collect(maps.Keys(s.mu.conns))
 	s.mu.Unlock()
 	counts := make(map[uint64]rates.Counts, len(conns))
+	now := time.Now()
 	for _, c := range conns {
+		c.updateIdle(now)
 		delivered, _ := c.outputStats()
 		counts[c.number] = rates.Counts{In: c.sent.Load(), Out: delivered}
 	}

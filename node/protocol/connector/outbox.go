@@ -20,6 +20,7 @@ type outbox struct {
 	needed    int64         // bytes that this outbox is waiting to reserve, or 0; guarded by budget.mu
 	wake      chan struct{} // wakes the writer; capacity 1
 	inherited atomic.Uint64 // number of deliveries that an earlier leader may also have made
+	idle      idleClock
 	// disconnect must close the outbox and end its connection, without blocking; see outputBudget.endOverdraft.
 	disconnect func()
 	// webSocket is nil unless the client uses WebSocket. The reader sets it under mu before the login.
@@ -264,6 +265,9 @@ func (o *outbox) queueDelivery(c *Consumer, d *broker.Delivery) {
 		o.queued.responses += to - from
 	}
 	o.messages++
+	if !d.End { // a client that polls an empty queue is idle
+		o.idle.operations.Add(1)
+	}
 	if d.Inherited {
 		o.inherited.Add(1)
 	}

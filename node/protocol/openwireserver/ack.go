@@ -18,6 +18,7 @@ func (c *conn) handleAck(ack *openwire.MessageAck) error {
 	if co == nil {
 		return c.ignoreAck(ack)
 	}
+	c.RecordSettlement() // not for the advisories about temporary destinations, which every JMS connection acknowledges
 	if c.isPrepared(ack.TransactionID) {
 		return c.sendResponse(&ack.BaseCommand)
 	}

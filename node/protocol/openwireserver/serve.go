@@ -127,6 +127,9 @@ func (c *conn) handleCommand(cmd openwire.Command) error {
 		return c.handleProducerInfo(x)
 	case *openwire.TransactionInfo:
 		c.rolledBack = c.rolledBack || x.Operation == txRollback
+		if x.Operation == txCommitOnePhase || x.Operation == txCommit || x.Operation == txRollback {
+			c.RecordSettlement()
+		}
 		defer c.checkAllTransacted()
 		return c.handleTransaction(x)
 	case *openwire.MessagePull:

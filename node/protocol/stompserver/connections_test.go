@@ -270,3 +270,34 @@ func TestShovelHasLimitedUnacknowledgedBytes(t *testing.T) {
 		shovel.wantBodies("small", "last")
 	})
 }
+
+func TestConnectionsReportTheIdleTime(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, address := startServer(t, brokertest.NewLog())
+		consumer := dial(t, address, "1.2")
+		producer := dial(t, address, "1.2")
+		wantAfterMinute := func(want ...string) {
+			t.Helper()
+			s.MessageCounts()
+			time.Sleep(time.Minute)
+			list := s.Connections("")
+			require.Equal(t, want, []string{list[0].Idle().String(), list[1].Idle().String()})
+		}
+		consumer.subscribe("q", "client-individual")
+		wantAfterMinute("at least 1m00s", "at least 1m00s")
+
+		producer.publish("q", "1")
+		got := consumer.wantBodies("1")
+		wantAfterMinute("1m00s", "1m00s")
+
+		consumer.ack(got[0], "receipt:a")
+		consumer.wantReceipt("a")
+		producer.frame("BEGIN", "transaction:t", "receipt:b")
+		producer.wantReceipt("b")
+		wantAfterMinute("1m00s", "2m00s")
+
+		producer.frame("COMMIT", "transaction:t", "receipt:c")
+		producer.wantReceipt("c")
+		wantAfterMinute("2m00s", "1m00s")
+	})
+}

@@ -181,14 +181,10 @@ func (m *model) closeGroup() tea.Cmd {
 	return nil
 }
 
-// sortRows changes the order. A cursor in the first row stays there, and any other moves with its item.
+// sortRows changes the order.
 func (m *model) sortRows(msg page.SortMsg) tea.Cmd {
 	m.order = m.order.next(msg)
-	wasFirst := m.Cursor.At == 0
-	m.Rearrange()
-	if wasFirst {
-		m.Cursor.Move(page.Top, len(m.Rows()), 1)
-	}
+	m.Reorder()
 	return m.ctx.Status.Info("sorted by " + m.order.describe(m.rowGrouping()))
 }
 

@@ -19,6 +19,7 @@ const (
 	oldestTitle      = "OLDEST"
 	receiveTitle     = "RECV/s"
 	sendTitle        = "SEND/s"
+	idleTitle        = "IDLE"
 )
 
 // A sortKey is a property by which the rows can be sorted.
@@ -43,6 +44,7 @@ var columnKeys = []sortKey{
 	{"age of unacknowledged messages", oldestTitle, [2]string{"oldest", "newest"}, func(r *row) float64 { return float64(r.oldestMS) }},
 	{"receive rate", receiveTitle, highestAndLowest, func(r *row) float64 { return r.receiveRate }},
 	{"send rate", sendTitle, highestAndLowest, func(r *row) float64 { return r.sendRate }},
+	{"idle time", idleTitle, [2]string{"longest", "shortest"}, (*row).idleSeconds},
 	{"name", nameTitle, [2]string{"A", "Z"}, nil},
 }
 

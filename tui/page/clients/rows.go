@@ -3,6 +3,7 @@ package clients
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/tui/component"
@@ -35,12 +36,17 @@ type row struct {
 	oldestMS              int64
 	receiveRate, sendRate float64
 	subscriptions         int
-	idle                  int // number of members that have never sent or received a message
-	troubled              int // number of members that a problem names
+	idle                  adminapi.Inactivity // of the member that was active last
+	unused                int                 // number of members that have never sent or received a message
+	troubled              int                 // number of members that a problem names
 	risks                 []string
 }
 
 func (r *row) add(c *client) {
+	if len(r.members) == 0 {
+		r.idle = c.Idle()
+	}
+	r.idle = r.idle.Min(c.Idle())
 	r.members = append(r.members, c)
 	r.unacked += c.Unacked
 	r.oldestMS = max(r.oldestMS, c.UnackedMS)
@@ -48,7 +54,7 @@ func (r *row) add(c *client) {
 	r.sendRate += c.SendRate
 	r.subscriptions += c.Subscriptions
 	if c.Sent == 0 && c.Delivered == 0 {
-		r.idle++
+		r.unused++
 	}
 	if c.Symptom != "" {
 		r.troubled++
@@ -58,6 +64,22 @@ func (r *row) add(c *client) {
 			r.risks = append(r.risks, code)
 		}
 	}
+}
+
+// activeWithin is the idle time below which a client counts as active. Its rates are not zero yet.
+const activeWithin = 5 * time.Second
+
+// isActive reports whether a member is known to have been active just now.
+func (r *row) isActive() bool {
+	return r.idle.Known && !r.idle.AtLeast && r.idle.Duration < activeWithin
+}
+
+// idleSeconds returns the sort value of the idle time. It is the same for all active rows, which keeps their order stable.
+func (r *row) idleSeconds() float64 {
+	if r.isActive() {
+		return 0
+	}
+	return r.idle.Duration.Seconds()
 }
 
 // connections returns a copy of the connections of the row, which an action on the row affects.

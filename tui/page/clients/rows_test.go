@@ -91,13 +91,29 @@ func TestGroupReportsAPartialDisconnection(t *testing.T) {
 
 func TestSort(t *testing.T) {
 	d, _ := startCluster(t, 80, 24, leakingClients()...)
-	for _, want := range []string{"UNACKED▼.*▸ billing", "OLDEST▼.*▸ billing", "RECV/s▼", "SEND/s▼.*▸ shop", `CLIENT▲.*▸ \[2001`} {
+	for _, want := range []string{"UNACKED▼.*▸ billing", "OLDEST▼.*▸ billing", "RECV/s▼", "SEND/s▼.*▸ shop", "IDLE▼", `CLIENT▲.*▸ \[2001`} {
 		require.Regexp(t, "(?s)"+arrows(d).Replace(want), d.Send(page.SortMsg{}).View())
 	}
 	require.Contains(t, d.Send(page.SortMsg{Reverse: true}).View(), "▸ shop")
 	require.Equal(t, "sorted by name, Z first", d.Context.Status.Text)
 	require.Contains(t, d.Send(page.Bottom, page.Up, page.SortMsg{Reverse: true}).View(), "▸ billing", "the cursor moves with its client")
 	require.Regexp(t, `(?s)\(no login\) .*billing .*shop `, d.Send("o").View(), "the order applies to groups")
+}
+
+func TestIdleTime(t *testing.T) {
+	const hour = int64(3_600_000)
+	d, _ := startCluster(t, 80, 24,
+		adminapi.Connection{ID: 1, Name: "busy", Login: "shop", IdleMS: new(int64(900))},
+		adminapi.Connection{ID: 2, Name: "nightly", Login: "shop", IdleMS: new(3 * hour)},
+		adminapi.Connection{ID: 3, Name: "silent", Login: "bank", IdleMS: new(5 * hour), IdleAtLeast: true},
+		adminapi.Connection{ID: 4, Name: "unreported", Login: "old"},
+	)
+	for !strings.Contains(d.Context.Status.Text, "idle time") {
+		d.Send(page.SortMsg{})
+	}
+	require.Regexp(t, `silent .* >5h00m .*\n.*nightly .* 3h00m .*\n.*busy .* active .*\n.*unreported .* unknown`, d.View())
+	require.Contains(t, d.View(), "idle at least 5h00m")
+	require.Regexp(t, `bank .* >5h00m .*\n.*shop .* active `, d.Send("o").View(), "a group is as active as its busiest member")
 }
 
 // arrows replaces triangles with the theme's symbols for the sort direction.

@@ -37,14 +37,14 @@ func (m *model) countText(t style.Theme) string {
 func (m *model) table(rows []*row, w int) component.Table {
 	table := component.Table{Columns: m.columns(m.ctx.Theme, w)}
 	for _, r := range rows {
-		table.Rows = append(table.Rows, m.tableRow(m.ctx.Theme, r))
+		table.Rows = append(table.Rows, m.tableRow(m.ctx.Theme, r, w))
 	}
 	return table
 }
 
 // columns returns the columns of a table of w cells. The title of the sort column shows the direction.
 func (m *model) columns(t style.Theme, w int) []component.Column {
-	const subscriptionsMinWidth, addressMinWidth = 110, 130 // table widths that add these columns
+	const subscriptionsMinWidth, addressMinWidth = 110, 135 // table widths that add these columns
 	g := m.rowGrouping()
 	columns := []component.Column{
 		{Title: nameTitle, Distinct: component.CutMiddle},
@@ -52,7 +52,8 @@ func (m *model) columns(t style.Theme, w int) []component.Column {
 		{Title: oldestTitle, Width: 6, Right: true},
 		{Title: receiveTitle, Width: 6, Right: true},
 		{Title: sendTitle, Width: 6, Right: true},
-		{Title: "RISKS", Width: 21},
+		{Title: idleTitle, Width: 7, Right: true},
+		{Title: "RISKS", Width: risksWidth(w)},
 	}
 	if g != ungrouped {
 		columns = slices.Insert(columns, 1, component.Column{Title: connectionsTitle, Width: 6, Right: true})
@@ -61,7 +62,7 @@ func (m *model) columns(t style.Theme, w int) []component.Column {
 		}
 	}
 	if g == ungrouped && w >= subscriptionsMinWidth {
-		columns = append(columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
+		columns = append(columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 6})
 	}
 	if g == ungrouped && w >= addressMinWidth {
 		columns = append(columns, component.Column{Title: "REMOTE", Width: 21})
@@ -85,8 +86,8 @@ func (m *model) columns(t style.Theme, w int) []component.Column {
 	return columns
 }
 
-// tableRow returns the cells of a row, including those of the optional columns.
-func (m *model) tableRow(t style.Theme, r *row) []string {
+// tableRow returns the cells of a row in a table of w cells, including those of the optional columns.
+func (m *model) tableRow(t style.Theme, r *row, w int) []string {
 	c := *r.members[0].Connection
 	isGroup := m.rowGrouping() != ungrouped
 	name := r.name
@@ -102,7 +103,8 @@ func (m *model) tableRow(t style.Theme, r *row) []string {
 		page.OldestText(uint64(r.unacked), r.receiveRate, r.oldestMS),
 		component.Short(r.receiveRate),
 		component.Short(r.sendRate),
-		risksCell(t, r.risks),
+		idleCell(t, r),
+		risksCell(t, r.risks, risksWidth(w)),
 	}
 	if isGroup {
 		return slices.Insert(cells, 1, component.Grouped(uint64(len(r.members))))
@@ -110,15 +112,26 @@ func (m *model) tableRow(t style.Theme, r *row) []string {
 	return append(cells, subscriptionsCell(c), c.Remote)
 }
 
-// risksCell returns the first code of a risk and the number of further ones.
-func risksCell(t style.Theme, codes []string) string {
-	switch len(codes) {
-	case 0:
-		return ""
-	case 1:
-		return t.Paint(style.Warn, codes[0])
+func idleCell(t style.Theme, r *row) string {
+	if r.isActive() {
+		return t.Paint(style.Dim, "active")
 	}
-	return t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
+	return r.idle.Short()
+}
+
+// risksWidth returns the width of the column RISKS in a table of w cells. A narrow table keeps the space for the names.
+func risksWidth(w int) int { return min(max(w-63, 13), 21) }
+
+// risksCell returns the first code of a risk and the number of further ones, in at most w cells.
+func risksCell(t style.Theme, codes []string, w int) string {
+	if len(codes) == 0 {
+		return ""
+	}
+	further := ""
+	if len(codes) > 1 {
+		further = fmt.Sprintf(" +%d", len(codes)-1)
+	}
+	return t.Paint(style.Warn, component.Cut(codes[0], w-len(further), t.Glyphs.Ellipsis)+further)
 }
 
 // subscriptionsCell returns the destination of a client's first subscription. If there are several
@@ -141,7 +154,7 @@ func (m *model) details(r *row, w int) []string {
 		return groupLines(t, r, w)
 	}
 	c := *r.members[0].Connection
-	facts := factLines(t, c, m.ctx.Snap.At, w)
+	facts := factLines(t, r, m.ctx.Snap.At, w)
 	risks := riskLines(t, c, w)
 
 	const maxConsumerRows = 5
@@ -154,7 +167,7 @@ func (m *model) details(r *row, w int) []string {
 func groupLines(t style.Theme, r *row, w int) []string {
 	const maxMembers = 3
 	lines := []string{fmt.Sprintf("%s with %s; %d never sent or received a message",
-		textfmt.Count(len(r.members), "connection"), textfmt.Count(r.subscriptions, "subscription"), r.idle)}
+		textfmt.Count(len(r.members), "connection"), textfmt.Count(r.subscriptions, "subscription"), r.unused)}
 	for _, c := range r.members[:min(len(r.members), maxMembers)] {
 		lines = append(lines, component.Cut(t.Glyphs.Dot+" "+nameAndAddress(*c.Connection), w, t.Glyphs.Ellipsis))
 	}
@@ -171,12 +184,16 @@ func groupLines(t style.Theme, r *row, w int) []string {
 }
 
 // factLines describes the connection, the traffic and the problem of a client.
-func factLines(t style.Theme, c adminapi.Connection, now time.Time, w int) []string {
+func factLines(t style.Theme, r *row, now time.Time, w int) []string {
+	c := r.members[0]
 	connection := fmt.Sprintf("%s from %s since %s", c.Protocol, c.Remote, component.FormatFullTime(now, c.Since))
 	if c.Unread > 0 {
 		connection += "   unread " + component.Bytes(float64(c.Unread))
 	}
 	traffic := fmt.Sprintf("received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))
+	if r.idle.Known && !r.isActive() {
+		traffic = "idle " + r.idle.String() + "   " + traffic
+	}
 	if c.Sent > 0 {
 		if c.Activity.Unconfirmed > 0 {
 			traffic += " (" + component.Grouped(c.Activity.Unconfirmed) + " unconfirmed)"

@@ -112,6 +112,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 			Since:    since,
 			Sent:     91_003,
 			SendRate: 50,
+			IdleMS:   new(int64(0)),
 			Activity: adminapi.Activity{
 				SendsTo:        []string{"/queue/orders"},
 				Unconfirmed:    91_003,
@@ -129,6 +130,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 			Unacked:       25,
 			UnackedMS:     3_725_000,
 			Unread:        70_000,
+			IdleMS:        new(int64(0)),
 			Subscriptions: 7,
 			Activity: adminapi.Activity{
 				BrokerHeartbeatMS: 2000,

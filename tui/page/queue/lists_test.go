@@ -181,6 +181,23 @@ func TestSubscriptionActionsAffectOnlyTheMatches(t *testing.T) {
 	require.Equal(t, []string{"purge of-bank []"}, changes(q), "a new filter removes the marks")
 }
 
+func TestSubscriptionsSortByOfflineTime(t *testing.T) {
+	d := pagetest.New(t, SubscriptionsScreen, "healthy", 80, 24)
+	const hour = int64(3_600_000)
+	d.Context.Queues = &pagetest.Queues{Subscriptions: []adminapi.Subscription{
+		{ClientID: "active", Consumers: 1},
+		{ClientID: "away", Depth: 1, OldestMS: new(hour), OfflineMS: new(5 * hour), OfflineAtLeast: true},
+		{ClientID: "gone", Depth: 9, OldestMS: new(240 * hour), OfflineMS: new(5 * hour), OfflineAtLeast: true},
+		{ClientID: "nightly", OfflineMS: new(3 * hour)},
+		{ClientID: "unreported", Depth: 1},
+	}}
+	d.Send(page.OpenMsg{}, page.SortMsg{})
+	require.Regexp(t, `gone .* 10d0h +>5h00m .*\n.*away.*\n.*nightly .* 3h00m .*\n.*unreported .* \? +unknown .*\n.*active .* connected`, d.View())
+	require.Contains(t, d.View(), "offline at least 5h00m")
+	d.Send(page.SortMsg{Reverse: true})
+	require.Regexp(t, `(?s)active.*unreported.*nightly.*gone`, d.View())
+}
+
 func TestSavedFileIsLoadedIntoItsOwnQueue(t *testing.T) {
 	const message = `{"body":"x"}` + "\n"
 	d, q := startWithQueues(t)

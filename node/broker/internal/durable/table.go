@@ -19,6 +19,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"baton/node/broker/budget"
 	"baton/node/broker/destination"
@@ -151,6 +152,9 @@ type subscription struct {
 	topics    []destination.Destination // the parts of Destination
 	groups    []route.Group             // the topics and route targets of a consumer group
 	idleTimer *idle.Timer               // nil unless an offline or inactive timeout applies
+	// offlineSince is the time at which a consumer last left, or else at which this leader created the subscription. It is
+	// zero if neither has happened in this term. Table.mu guards it.
+	offlineSince time.Time
 	// compiled is empty if Selector is empty or did not fit into the budget. The selector does not change
 	// once the subscription is in the table. Table.mu guards the memory.
 	compiled compiledSelector
@@ -221,6 +225,7 @@ func (d *subscription) belongsTo(client *access.Identity) bool {
 // the purge of the replaced queue.
 func (ds *Table) Subscribed(stored index.Subscription) {
 	sub := ds.newSubscription(stored)
+	sub.offlineSince = ds.term.Now()
 	old, _ := ds.swapSubscription(key{client: sub.ClientID, name: sub.Name}, sub)
 	if old != nil && old.queue != sub.queue {
 		ds.SchedulePurge(old.queue)
@@ -352,6 +357,7 @@ func (ds *Table) replaceLocked(id key, sub *subscription) (old *subscription) {
 	if sub != nil {
 		if old != nil && old.queue == sub.queue {
 			sub.number = old.number
+			sub.offlineSince = old.offlineSince
 		} else {
 			sub.number = ds.lastNumber.Add(1)
 		}

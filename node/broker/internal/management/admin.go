@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/broker/budget"
@@ -111,13 +112,22 @@ func (a *Admin) Remove(ctx context.Context, name string, s *adminapi.Selection, 
 }
 
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
-// without a client ID is a queue that consumes a virtual topic.
-func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
+// without a client ID is a queue that consumes a virtual topic. The entries have no times.
+func (a *Admin) DurableSubscriptions() []adminapi.Subscription { return a.listSubscriptions(false) }
+
+// DurableSubscriptionsWithTimes is like [Admin.DurableSubscriptions], but adds the offline time and the age of the oldest
+// message. It may read one index entry per subscription and priority.
+func (a *Admin) DurableSubscriptionsWithTimes() []adminapi.Subscription {
+	return a.listSubscriptions(true)
+}
+
+func (a *Admin) listSubscriptions(withTimes bool) []adminapi.Subscription {
 	list := a.term.Store().Index().UnsortedSubscriptions()
 	slices.SortFunc(list, func(x, y index.Subscription) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})
 	rows := make([]adminapi.Subscription, len(list))
+	now := a.term.Now() // read once, so that equal times sort stably
 	for i, sub := range list {
 		queue, topics := a.features.Durables.Describe(sub)
 		rows[i] = adminapi.Subscription{
@@ -135,8 +145,28 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 		}
 		levels, _ := a.term.Store().Levels(queue) // the queue does not exist before its first message
 		rows[i].Depth = storage.CountMessages(levels)
+		if withTimes {
+			a.addTimes(&rows[i], queue, now)
+		}
 	}
 	return rows
+}
+
+// addTimes adds the offline time and the age of the oldest message to a subscription with the given queue.
+func (a *Admin) addTimes(row *adminapi.Subscription, queue string, now time.Time) {
+	awaitsQueue := row.ClientID == "" && a.queues.HasWildcardConsumer(queue) // it attaches with the first message
+	if row.Consumers == 0 && !awaitsQueue {
+		since, orEarlier := a.features.Durables.OfflineSince(row.ClientID, row.Name)
+		row.OfflineMS = new(max(now.Sub(since).Milliseconds(), 0))
+		row.OfflineAtLeast = orEarlier
+	}
+	loaded := a.queues.Find(queue)
+	if loaded == nil || row.Depth == 0 {
+		return
+	}
+	if stored := loaded.Status().Oldest; stored > 0 {
+		row.OldestMS = new(max(now.UnixMilli()-stored, 0))
+	}
 }
 
 // PauseQueue pauses or resumes delivery from a queue and waits for the commit. The state survives a
