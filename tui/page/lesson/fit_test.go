@@ -123,3 +123,10 @@ func TestPictureIsOmittedOnlyAfterAWarning(t *testing.T) {
 		assert.Equal(t, []bool{false, true}, slices.Compact(outcomes), show)
 	}
 }
+
+func TestListKeepsItsLines(t *testing.T) {
+	frame := pagetest.New(t, Screen, "lesson", 80, 24).Context.Frame
+	l := &lesson.View{Steps: []lesson.StepView{{Title: "S", Story: "Watch:\n- the leader\n- the lag"}}}
+	v := view{Page: &Page{}, Frame: frame, t: frame.Theme, s: frame.Snap, l: l}
+	assert.Subset(t, v.stepLines(76, 24), []string{"Watch:", "- the leader", "- the lag"})
+}
