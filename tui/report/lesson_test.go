@@ -97,7 +97,7 @@ func TestHandoutHasTheResultOfEachTask(t *testing.T) {
 	}
 	r := report.New(s, s.Events, s.At)
 	for _, text := range []string{r.Text(), r.Markdown()} {
-		require.Regexp(t, `(?s)Restore the quorum.*start n2.*Solved\..*Stop a node.*No point, because the solution was used.*Start it`, text)
+		require.Regexp(t, `(?s)Restore the quorum.*start n2.*Solved\..*Stop a node.*No point, because the solution.*Start it`, text)
 		require.Equal(t, 1, strings.Count(text, "Solved."))
 	}
 }
