@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/batontest/memnet"
 	"baton/node/protocol/openwire"
 )
@@ -24,7 +25,7 @@ func TestKeepAlivesAndEmptyPullsLeaveAClientIdle(t *testing.T) {
 		got := co.want("1")[0]
 		require.Equal(t, "0s", idle())
 
-		time.Sleep(5 * time.Second)
+		batontest.AdvanceClock(5 * time.Second)
 		c.write(&openwire.KeepAliveInfo{})
 		pull()
 		require.Nil(t, co.dispatched().Message)

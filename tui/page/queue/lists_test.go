@@ -192,7 +192,8 @@ func TestSubscriptionsSortByOfflineTime(t *testing.T) {
 		{ClientID: "unreported", Depth: 1},
 	}}
 	d.Send(page.OpenMsg{}, page.SortMsg{})
-	require.Regexp(t, `gone .* 10d0h +>5h00m .*\n.*away.*\n.*nightly .* 3h00m .*\n.*unreported .* \? +unknown .*\n.*active .* connected`, d.View())
+	const rows = `gone .* 10d0h +>5h00m .*\n.*away.*\n.*nightly .* 3h00m .*\n.*unreported .* \? +unknown .*\n.*active .* connected`
+	require.Regexp(t, rows, d.View())
 	require.Contains(t, d.View(), "offline at least 5h00m")
 	d.Send(page.SortMsg{Reverse: true})
 	require.Regexp(t, `(?s)active.*unreported.*nightly.*gone`, d.View())
