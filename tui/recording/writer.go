@@ -16,6 +16,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
+	"baton/node/adminapi/history"
 	"baton/node/pkg/atomicfile"
 	"baton/tui/data"
 )
@@ -43,15 +44,16 @@ type Writer struct {
 	last        map[string][]byte
 	frames      int
 	events      map[eventKey]struct{}
-	eventsTotal uint64            // Snapshot.EventsTotal of the last frame
-	logs        uint64            // sequence number of the last written log line
-	historyEnd  int64             // end of the last written sample, in Unix milliseconds
-	queuesAt    time.Time         // time at which the queues were last written
-	rows        []data.QueueRow   // queue rows that were last written
-	failovers   []failover.Run    // failovers that were last written
-	outages     []failover.Outage // outages that were last written
-	problems    *data.ProblemLog  // problem log that was last written
-	znodes      *data.Znodes      // znodes that were last written
+	eventsTotal uint64              // Snapshot.EventsTotal of the last frame
+	logs        uint64              // sequence number of the last written log line
+	historyEnd  int64               // end of the last written sample, in Unix milliseconds
+	queuesAt    time.Time           // time at which the queues were last written
+	rows        []data.QueueRow     // queue rows that were last written
+	failovers   []failover.Run      // failovers that were last written
+	outages     []failover.Outage   // outages that were last written
+	problems    *history.ProblemLog // problem log that was last written
+	past        *history.Past       // past that was last written
+	znodes      *data.Znodes        // znodes that were last written
 
 	mu struct {
 		sync.Mutex
@@ -188,7 +190,8 @@ type frameLine struct {
 	Parts   map[string]json.RawMessage `json:"parts,omitempty"`
 	Events  []adminapi.Event           `json:"events,omitempty"`
 	Logs    logLines                   `json:"logs,omitempty"`
-	Samples data.History               `json:"samples,omitempty"`
+	Samples history.History            `json:"samples,omitempty"`
+	Past    *history.Past              `json:"past,omitempty"`
 }
 
 // logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
@@ -253,6 +256,10 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		Key:     w.frames%keyFrameInterval == 0,
 		Parts:   map[string]json.RawMessage{},
 	}
+	if w.frames == 0 || s.Past != w.past {
+		f.Past = s.Past
+	}
+	w.past = s.Past
 	w.frames++
 	w.historyEnd = s.History.End()
 
@@ -265,14 +272,14 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 }
 
 // frameTime returns the time of the next frame since Header.At. The result never decreases. It follows the wall
-// clock, because the times in the parts do. After a step back of more than [data.ClockStepMax], it follows the
+// clock, because the times in the parts do. After a step back of more than [history.ClockStepMax], it follows the
 // monotonic clock, so that the frames remain playable.
 func (w *Writer) frameTime(s *data.Snapshot) time.Duration {
 	wall := s.At.Round(0).Sub(w.cfg.Header.At) // Round(0) strips the monotonic clock reading
 	if w.previous == nil {
 		return wall
 	}
-	if wall < w.elapsed-data.ClockStepMax {
+	if wall < w.elapsed-history.ClockStepMax {
 		return w.elapsed + max(0, s.At.Sub(w.previous.At))
 	}
 	return max(wall, w.elapsed)
@@ -368,7 +375,7 @@ func countsOf(s *data.Snapshot) counts {
 }
 
 // writeFrameLine encodes and writes a frame. While the line exceeds the limits of the format, it drops
-// the older half of the frame's events, log lines and samples.
+// the older half of the frame's events, log lines and samples, and finally the past.
 func (w *Writer) writeFrameLine(f frameLine) error {
 	for {
 		line, err := json.Marshal(f)
@@ -380,7 +387,10 @@ func (w *Writer) writeFrameLine(f frameLine) error {
 			return w.file.writeLine(line)
 		}
 		if len(f.Events)+len(f.Logs)+len(f.Samples) == 0 {
-			return err
+			if f.Past == nil {
+				return err
+			}
+			f.Past = nil
 		}
 		// Round the dropped half up, so that a single item is also dropped.
 		f.Events = f.Events[(len(f.Events)+1)/2:]
