@@ -24,6 +24,7 @@ type condition struct {
 	confirmed   uint64    // receipts in the latest state
 	confirmedAt time.Time // when that number last changed, or else when the condition began
 	trueSince   time.Time // zero while the condition is false
+	missed      string    // how the latest outage misses the bound of the condition; empty unless it does
 
 	// provisional is true once the expectation has been true, but perhaps only because a fault was undetected. The later
 	// expectations then begin, so that they miss no brief state.
@@ -46,7 +47,7 @@ func (c *condition) awaited(text string) string {
 
 // holds reports whether the condition has been true for as long as the file demands.
 func (c *condition) holds(o *Observation) bool {
-	if !actionIsDone(o) {
+	if !actionIsDone(o) && !c.watchesAction(o) {
 		return false
 	}
 	if c.first.At.IsZero() {
@@ -77,6 +78,17 @@ func (c *condition) holds(o *Observation) bool {
 		c.step.run.claimOutage()
 	}
 	return met
+}
+
+// watchesAction reports whether the condition applies while an action runs. That is so for "never" in a task, because
+// a learner can cause it with an action such as restart, unless it was true before the action.
+func (c *condition) watchesAction(o *Observation) bool {
+	if !c.forbidden || c.step.Task == "" || !o.Acted {
+		return false
+	}
+	before := *o
+	before.Now = o.AtAction
+	return !c.isTrue(&before)
 }
 
 // isTrue reports whether the condition is true in the latest state.
@@ -116,6 +128,8 @@ func (c *condition) isTrue(o *Observation) bool {
 			return false
 		}
 		return cmp.Compare(count(o, c.Word, c.object(o)), c.Number) == c.Order
+	case lessonfile.FormOutage:
+		return c.compareOutage(o)
 	case lessonfile.FormClient:
 		return now.IdleClients[c.Word] == c.object(o)
 	}
@@ -244,6 +258,8 @@ func (c *condition) describeSubject(o *Observation) string {
 			return "lost is " + c.step.placeholder(o, c.Word)
 		}
 		return fmt.Sprintf("%s is %d", strings.TrimSpace(c.Word+" "+c.object(o)), count(o, c.Word, c.object(o)))
+	case lessonfile.FormOutage:
+		return cmp.Or(c.missed, "no outage has ended since the action")
 	case lessonfile.FormClient:
 		return "the client is on " + cmp.Or(o.Now.IdleClients[c.Word], "no node")
 	case lessonfile.FormState:

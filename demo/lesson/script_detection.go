@@ -53,10 +53,10 @@ func (r *script) noteActions(state *State) {
 	r.previous = *state
 }
 
-// extendAction notes that the step's own action is still running.
+// extendAction notes that an action of the step is still running.
 func (s *scriptStep) extendAction(now time.Time) {
 	for i, f := range s.run.injections {
-		if f.before.At.Equal(s.begunAt) {
+		if !f.before.At.Before(s.begunAt) {
 			s.run.injections[i].at = now
 		}
 	}

@@ -26,7 +26,7 @@ func (s *Session) updateScript(step *Step, v *StepView) {
 	switch {
 	case o.Acted:
 		step.script.followTransfer(o)
-		if o.duringAction {
+		if o.duringAction || (step.script.byLearner && o.Now.UserIsActing) {
 			step.script.extendAction(o.Now.At)
 		}
 	case step.awaited(o) != "":
@@ -54,6 +54,9 @@ func (s *Session) expandTexts() {
 	v.Story = step.expand(&o, step.Story)
 	if step.script != nil && step.script.run.last.node == "" && v.Story != step.Story { // its placeholders have no values yet
 		v.Story = ""
+	}
+	if v.Task != nil {
+		v.Task.Text = step.expand(&o, step.Task)
 	}
 	v.Hint = step.expand(&o, step.Hint)
 	v.Ask = step.expand(&o, step.Question)

@@ -283,7 +283,7 @@ func classTotals(t style.Theme, seats []Seat, a assignment) string {
 	return fmt.Sprintf("class: %d of %d done (%s), %d of %d points", done, countTaken(seats), name, right, asked)
 }
 
-// answer is a participant's answer to one question, or the participant's repair of a hidden fault.
+// answer is a participant's answer to one question, attempt at one task, or repair of a hidden fault.
 type answer struct {
 	mark string // short form for the table, such as "b✓"; "?" if there is no answer yet
 	text string // the question and the answer
@@ -292,7 +292,7 @@ type answer struct {
 // answersOf returns the answers up to the current step of a lesson.
 func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
-		if !s.Repair && s.Ask == "" {
+		if !s.Repair && s.Ask == "" && s.Task == nil {
 			continue
 		}
 		a := ungradedAnswer(s, l.WrongActions)
@@ -308,9 +308,15 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	return out
 }
 
-// ungradedAnswer returns the participant's answer in a step that has a question or a repair.
+// ungradedAnswer returns the participant's answer in a step that has a question, a task or a repair.
 func ungradedAnswer(s data.LessonStep, wrongActions []string) answer {
 	switch {
+	case s.Task != nil:
+		text := strings.ReplaceAll(s.Task.Text, "\n", " ") + " Actions: " + cmp.Or(s.Action, "none") + "."
+		if s.Task.Lost != "" {
+			text += " No point, because " + s.Task.Lost + "."
+		}
+		return answer{mark: "t", text: component.Clean(text)}
 	case s.Repair && len(wrongActions) > 0:
 		list := component.Clean(strings.Join(wrongActions, ", "))
 		return answer{

@@ -34,8 +34,8 @@ func (p *parser) noteValue(key string, n *yaml.Node) {
 		p.fixedTexts = append(p.fixedTexts, n)
 	}
 	isMultiline := n.Style == yaml.LiteralStyle && strings.Contains(strings.TrimSpace(n.Value), "\n")
-	if isMultiline && !slices.Contains([]string{"text", "hint", "explain"}, key) {
-		p.warnf(n.Line, `%s is shown without its line breaks: only "text", "hint" and "explain" keep them`, quote(key))
+	if isMultiline && !slices.Contains([]string{"text", "task", "hint", "explain"}, key) {
+		p.warnf(n.Line, `%s is shown without its line breaks: only "text", "task", "hint" and "explain" keep them`, quote(key))
 	}
 }
 
@@ -72,6 +72,7 @@ func (p *parser) noteRate(a Action) {
 func (p *parser) keepLineBreaks(s *Step, keys map[string]*yaml.Node) {
 	broken := *s
 	broken.Text = lines(keys["text"])
+	broken.Task = lines(keys["task"])
 	broken.Hint = lines(keys["hint"])
 	broken.Explain = lines(keys["explain"])
 	if rows := stepRows(broken); rows > paneRows {
