@@ -65,7 +65,8 @@ func TestDeduplicationMatchesModel(t *testing.T) {
 					dump(t, ix) // checks the table against the database
 				}
 				q, _ := ix.Queue("q")
-				require.Equal(t, []uint64{stored, duplicates, uint64(len(retained))}, []uint64{q.Depth, q.Duplicates, ix.DedupIDs()}, "step %d", step)
+				want := []uint64{stored, duplicates, uint64(len(retained))}
+				require.Equal(t, want, []uint64{q.Depth, q.Duplicates, ix.DedupIDs()}, "step %d", step)
 			}
 			require.Greater(t, min(stored, duplicates), uint64(500), "the test shows little")
 		})
