@@ -47,7 +47,7 @@ func (c *condition) awaited(text string) string {
 
 // holds reports whether the condition has been true for as long as the file demands.
 func (c *condition) holds(o *Observation) bool {
-	if !actionIsDone(o) && !c.watchesAction(o) {
+	if (!actionIsDone(o) && !c.watchesAction(o)) || c.awaitsStatus(&o.Now) {
 		return false
 	}
 	if c.first.At.IsZero() {

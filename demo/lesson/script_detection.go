@@ -146,6 +146,15 @@ func (c *condition) mayBeOutdated(o *Observation) bool {
 	})
 }
 
+// statusIsLate reports whether a running node without a fault has missed the latest request for its status.
+func statusIsLate(state *State, n Node) bool { return n.Up && !n.Responding && !hasDefect(state, n.ID) }
+
+// awaitsStatus reports whether a late status could make a condition of "never" true. The verdict then waits for that status.
+func (c *condition) awaitsStatus(now *State) bool {
+	isLate := func(n Node) bool { return statusIsLate(now, n) }
+	return c.forbidden && (c.Form == lessonfile.FormNoLeader || c.Form == lessonfile.FormProblem) && slices.ContainsFunc(now.Nodes, isLate)
+}
+
 // lossIsUnknown reports whether more messages may be lost than the state counts. The ledger suspects a loss only from
 // the failover on.
 func (r *script) lossIsUnknown(now *State) bool {

@@ -196,3 +196,21 @@ func TestFirstTextWaitsForALeaderToName(t *testing.T) {
 		assert.Equal(t, "n2 leads epoch 2", s.step(0).Story)
 	})
 }
+
+// On a busy machine, a node without a fault can miss one request for its status.
+func TestNeverIgnoresALateStatus(t *testing.T) {
+	for _, claim := range []string{"no leader", "problem quorum-lost"} {
+		onStage(t, steps(t, "expect: [wait 1m], never: ["+claim+"]"), false, func(s *stage) {
+			s.pass(time.Second)
+			s.node("n1").Responding = false
+			s.Leader = ""
+			s.report(health.QuorumLost, "")
+			s.pass(time.Second)
+			require.NoError(t, s.Err(), claim)
+
+			s.node("n1").Responding = true
+			s.pass(time.Second)
+			require.ErrorContains(t, s.Err(), claim)
+		})
+	}
+}

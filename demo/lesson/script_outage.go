@@ -27,9 +27,7 @@ func (v *service) observe(state *State, lastLeader string) {
 		v.confirmed = state.Messages.Confirmed
 		v.confirmedAt = state.At
 	}
-	last := state.Node(lastLeader)
-	statusIsLate := last.Up && !last.Responding && !hasDefect(state, lastLeader)
-	v.leaderless = state.Leader == "" && !statusIsLate
+	v.leaderless = state.Leader == "" && !statusIsLate(state, state.Node(lastLeader))
 	if !v.leaderless {
 		v.ledAt = state.At
 	}
