@@ -305,8 +305,12 @@ func (p period) describeEnd() (cause, details string) {
 		return "disk full on " + strings.Join(leader.Missing, ", "), ""
 	case end == adminapi.EndDiskFull: // only the leader's record names the disks
 		return "disk full", ""
-	case allRestarted && leader.Cause == "":
+	case allRestarted && leaderCrashed:
 		return p.describeNodes() + " went down", "crash or power failure"
+	case allRestarted && (end == "" || end == adminapi.EndDisconnected): // a follower does not record its own clean stop
+		return p.describeNodes() + " went down", "the cause is unknown without the record of the leader " + last.Leader
+	case allRestarted && (end == adminapi.EndStop || end == adminapi.EndRestart):
+		return p.describeNodes() + " restarted", last.Leader + " " + phrase
 	case leaderCrashed && (last.Cause == "" || last.Cause == adminapi.EndDisconnected):
 		return last.Leader + " failed", "its process ended without a clean stop"
 	case phrase == "":

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
@@ -167,4 +168,29 @@ func TestOutageHistoryKnowsOfRestartsThatLostTheFile(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"all nodes went down: about 20.0 s"}, observePeriods(&h, nil))
+}
+
+func TestCauseOfARestartOfAllNodes(t *testing.T) {
+	endedBy := func(cause adminapi.EndCause) periods {
+		p := crashed(100)
+		p.Cause = cause
+		return periods{p, served(2, 120, 200, "")}
+	}
+	const unknown = "n2, n3 went down (the cause is unknown without the record of the leader n1)"
+	for _, c := range []struct {
+		records map[string]periods
+		want    string
+	}{
+		{map[string]periods{"n1": endedBy(""), "n2": endedBy(""), "n3": endedBy("")}, "all nodes went down (crash or power failure)"},
+		{map[string]periods{"n1": endedBy(adminapi.EndStop), "n2": endedBy(""), "n3": endedBy("")}, "all nodes restarted (n1 was stopped)"},
+		{map[string]periods{"n2": endedBy(""), "n3": endedBy("")}, unknown},
+		{map[string]periods{"n2": endedBy(adminapi.EndDisconnected), "n3": endedBy(adminapi.EndDisconnected)}, unknown},
+		{map[string]periods{"n2": endedBy(adminapi.EndStop), "n3": endedBy(adminapi.EndStop)}, "n2, n3 restarted (n1 was stopped)"},
+	} {
+		var h failover.OutageHistory
+		observePeriods(&h, c.records)
+		ended, _ := h.Outages()
+		require.Len(t, ended, 1)
+		assert.Equal(t, c.want, ended[0].Cause+" ("+ended[0].Details+")")
+	}
 }
