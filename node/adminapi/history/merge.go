@@ -214,6 +214,9 @@ func (m *merger) add(span Span, witnesses []witness) {
 		m.pending = mergeSamples(m.pending, s)
 		return
 	}
+	if m.source != nil { // end with the last observation, so that the state does not reach into a later column
+		m.pending.To = max(m.pending.From, min(m.pending.To, m.source.To))
+	}
 	m.flush()
 	m.pending = s
 	m.source = best.Sample

@@ -279,3 +279,49 @@ func TestElectionIsNoProblem(t *testing.T) {
 	}
 	require.False(t, slices.ContainsFunc(recorder.Record().Episodes, func(e history.Episode) bool { return e.Kind == health.NoLeader }))
 }
+
+// recordStall returns the episodes of a leader that is paused from second 10 to 40, and that then reports a stall
+// until the given second.
+func recordStall(until int) []history.Episode {
+	recorder := history.NewRecorder(history.Record{})
+	previous := 0
+	for n := range 70 {
+		if 10 < n && n < 40 {
+			continue
+		}
+		s := statusOf([]phase{{epoch: 1, down: -1, cut: -1}}, 3, 0, 0, second(n))
+		s.Quorum.InSync = 3
+		if 40 <= n && n <= until {
+			s.History.Symptoms = []adminapi.Symptom{{Kind: string(health.ConsumerStalled), Name: "q", Since: second(40)}}
+		}
+		recorder.Observe(s, second(n).Sub(second(previous)))
+		previous = n
+	}
+	return recorder.Record().Episodes
+}
+
+func TestResumedNodeRecordsOnlyLastingProblems(t *testing.T) {
+	require.Empty(t, recordStall(41))
+	lasting := recordStall(60)
+	require.Len(t, lasting, 1)
+	require.Equal(t, second(40), lasting[0].Start)
+}
+
+func TestLowerBoundEndsWithTheLastReport(t *testing.T) {
+	down := []health.Problem{{Kind: health.RedundancyLost, Since: second(0), AtLeast: true}}
+	last := &history.Observation{At: second(20), Problems: down}
+	log := new(history.ProblemLog).Next(&history.Observation{At: second(19)}, last)
+	log = log.Next(last, &history.Observation{At: second(21), WouldReport: func(*health.Problem) bool { return true }})
+	require.Equal(t, "at least 20s", log.Episodes[0].DurationText(second(30)))
+}
+
+func TestStateDoesNotReachIntoTheNextColumn(t *testing.T) {
+	sample := func(from, to int64, a history.Activity) history.Sample {
+		start := origin.UnixMilli() + 20 // a node takes its samples just after a full second
+		return history.Sample{From: start + from, To: start + to, Nodes: []history.NodeSample{{ID: "n1", Activity: a}}}
+	}
+	record := history.Record{Node: "n1", Samples: history.History{sample(0, 3000, history.Down), sample(4000, 7000, history.Following)}}
+	columns := history.Merge([]history.Record{record}, nil, second(8)).Samples.Columns(2, 4000)
+	require.Equal(t, history.Down, columns[0].Node("n1").Activity)
+	require.Equal(t, history.Following, columns[1].Node("n1").Activity)
+}

@@ -134,10 +134,9 @@ func (l *ProblemLog) endEpisode(p *health.Problem, previous, s *Observation) {
 		return
 	}
 	e.End = s.At
-	e.EndUnknown = !s.WouldReport(p)
-	if s.followsGap(previous) {
+	e.EndUnknown = !s.WouldReport(p) || s.followsGap(previous)
+	if e.StartUnknown || e.EndUnknown { // the duration is a lower bound
 		e.End = previous.At
-		e.EndUnknown = true
 	}
 	if cause := episodeText(p.CauseWithoutDuration()); cause != e.Cause {
 		e.LastCause = cause

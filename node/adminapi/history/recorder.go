@@ -15,7 +15,8 @@ const SampleInterval = time.Second
 const (
 	sampleGap = 3 * time.Second // a longer time between two samples of a node is not observed
 	minStep   = time.Second     // smallest change of the clock that counts as a step
-	// settleTime is the time that the followers need to connect to a new leader. Their absence is no problem until then.
+	// settleTime is the time that the nodes need to connect to a new leader, or to a node that was paused. Missing
+	// connections are no problem until then.
 	settleTime  = 5 * time.Second
 	jumpsMax    = 16
 	silentBeats = 5 // missed heartbeats after which a follower no longer knows the state of its leader
@@ -27,6 +28,7 @@ type Recorder struct {
 	status   *adminapi.Status // previous status; nil before the first
 	problems Observation      // problems of that status
 	led      time.Duration    // time for which the node has led its epoch
+	outdated time.Duration    // remaining time in which the status may still reflect a pause of this process
 	queues   []QueueSample
 	depths   map[string]uint64 // depths from which queues was selected
 }
@@ -84,6 +86,10 @@ func (r *Recorder) Observe(s *adminapi.Status, elapsed time.Duration) {
 	if previous == nil || previous.Role != adminapi.RoleLeader || previous.Epoch != s.Epoch {
 		r.led = 0
 	}
+	r.outdated = max(0, r.outdated-elapsed)
+	if previous != nil && sample.AfterGap {
+		r.outdated = settleTime
+	}
 	r.logProblems(s)
 	r.status = s
 	r.dropBefore(now.Add(-Retention))
@@ -102,13 +108,17 @@ func (r *Recorder) noteStep(now time.Time, step time.Duration) {
 }
 
 // logProblems adds the problems of s. A node that does not lead logs only its own, because it may be isolated from
-// a healthy cluster.
+// a healthy cluster. A node that has just resumed logs no new problem.
 func (r *Recorder) logProblems(s *adminapi.Status) {
 	leads := s.Role == adminapi.RoleLeader && r.led >= settleTime
 	isOwn := func(p *health.Problem) bool { return p.Object == health.OnNode && p.Name == s.Node }
+	isDoubtful := func(p health.Problem) bool {
+		return !leads && !isOwn(&p) || r.outdated > 0 && !slices.ContainsFunc(r.problems.Problems, p.Same)
+	}
 	next := Observation{
-		At:       s.Now.Round(0),
-		Problems: slices.DeleteFunc(health.FindLocal(s), func(p health.Problem) bool { return !leads && !isOwn(&p) }),
+		At:           s.Now.Round(0),
+		Problems:     slices.DeleteFunc(health.FindLocal(s), isDoubtful),
+		Undetermined: r.outdated > 0,
 		WouldReport: func(p *health.Problem) bool {
 			return isOwn(p) || leads && !s.Stopping && (s.State == adminapi.StateServing || !p.Kind.ConcernsWorkload())
 		},
