@@ -155,7 +155,11 @@ func (l *Log) save(path string, encoder *gzipjson.Encoder) (size int, err error)
 		case err != nil:
 			return 0, err
 		case len(content) <= fileBytesMax && textBytes <= textBytesMax:
-			return len(content), vfs.WriteFile(l.cfg.FS, path, content)
+			err = vfs.WriteFile(l.cfg.FS, path, content)
+			if err != nil {
+				_ = l.cfg.FS.Remove(path + vfs.TempSuffix) // it exists only after a failed rename
+			}
+			return len(content), err
 		case !l.shrink():
 			return len(content), fmt.Errorf("the record has %d bytes (limit %d)", len(content), fileBytesMax)
 		}

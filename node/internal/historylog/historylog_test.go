@@ -193,6 +193,17 @@ func TestUnusableFileIsReplaced(t *testing.T) {
 	}
 }
 
+func TestFailedSaveLeavesNoTemporaryFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir(file, 0o700))
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, vfs.OS{}, twoLevels)
+		n.stop()
+		require.Contains(t, n.warnings.String(), "cannot save the history")
+		require.NoFileExists(t, file+vfs.TempSuffix)
+	})
+}
+
 func TestFileIsCapped(t *testing.T) {
 	everNewNames := func() (queues []index.QueueInfo) {
 		for i := range 30 {
