@@ -313,10 +313,14 @@ func (c *caption) addTakeover() {
 		return
 	}
 	_, rule := data.Ballots(c.snap.Events, o.Epoch)
+	when := ""
+	if !recent {
+		when = "At " + component.FormatTime(c.snap.At, o.End()) + ", "
+	}
 	linesBefore := len(c.lines)
-	c.add(style.Text, describeTakeover(o, rule))
+	c.add(style.Text, when+describeTakeover(o, rule))
 	if len(c.lines) == linesBefore { // the reason does not fit
-		c.add(style.Text, describeTakeover(o, ""))
+		c.add(style.Text, when+describeTakeover(o, ""))
 	}
 }
 

@@ -24,6 +24,9 @@ type cell struct {
 	role  style.Role
 }
 
+// reserved is a cell through which the line of an outage will pass.
+var reserved = cell{' ', style.Text}
+
 // cells holds the columns of a row.
 type cells []cell
 
@@ -96,16 +99,26 @@ func (d *drawing) drawBar(rows []*row, x int, share float64, role style.Role) {
 	}
 }
 
-// labelPeak writes the first text that fits to the right of the top of the bar in column x of an area chart.
+// labelPeak writes the first text that fits to the right of the top of the bar in column x of an area chart. If an
+// outage would then separate the text from the bar, it writes to the left.
 func labelPeak(rows []*row, x int, role style.Role, texts ...string) {
 	for _, r := range rows {
 		if r.plot.isBlank(x, 1) {
 			continue
 		}
-		for x < len(r.plot) && !r.plot.isBlank(x, 1) {
-			x++
+		right := x
+		for right < len(r.plot) && !r.plot.isBlank(right, 1) {
+			right++
 		}
-		r.plot.writeAt(x, role, texts...)
+		if !slices.Contains(r.plot[x:right], reserved) {
+			r.plot.writeAt(right, role, texts...)
+			return
+		}
+		left := x - 1
+		for left >= 0 && !r.plot.isBlank(left, 1) && r.plot[left] != reserved {
+			left--
+		}
+		r.plot.writeBeside(left, len(r.plot), role, texts...)
 		return
 	}
 }

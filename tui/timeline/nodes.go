@@ -188,7 +188,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 	if peak > page.LagFloor && len(rows) > 1 {
 		d.reserveMarks(chart)
 		size := component.Bytes(float64(peak))
-		labelPeak(chart, peakColumn, style.FadedWarn, "was "+size+" behind", "was "+size)
+		labelPeak(chart, peakColumn, style.FadedWarn, "was "+size+" behind", "was "+size, size)
 	}
 }
 
@@ -196,7 +196,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 func (d *drawing) reserveMarks(rows []*row) {
 	for _, r := range rows {
 		for _, m := range d.marks {
-			r.plot.write(m.x, " ", style.Text)
+			r.plot.write(m.x, string(reserved.glyph), reserved.role)
 		}
 	}
 }

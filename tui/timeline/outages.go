@@ -56,7 +56,32 @@ func (d *drawing) drawOutages() {
 		}
 	}
 	for _, m := range slices.Backward(d.marks) {
+		for i := range d.Snap.Nodes {
+			d.drawRestart(m, d.Snap.Nodes[i].ID)
+		}
 		d.drawHandover(m)
+	}
+}
+
+// drawRestart marks the end of a node's record if that node ran at the start of an outage, and started again during it.
+// No sample shows a node as down while all nodes are.
+func (d *drawing) drawRestart(m mark, id string) {
+	lane := d.laneOf(id)
+	if m.x < 0 || lane == nil {
+		return
+	}
+	lastUp := -1
+	for x := max(0, m.x-1); x <= d.axis.columnOf(m.End()); x++ {
+		switch activity := d.axis.columns[x].Node(id).Activity; {
+		case activity == history.Unobserved:
+		case activity < history.Starting:
+			lastUp = x
+		case activity == history.Starting && lastUp >= 0:
+			lane.plot.write(max(m.x, lastUp), d.Theme.Glyphs.Down, style.Bad)
+			return
+		default:
+			lastUp = -1
+		}
 	}
 }
 

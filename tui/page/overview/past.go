@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/adminapi/history"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -45,7 +46,8 @@ func zoomFor(s *data.Snapshot, at time.Time) zoom {
 }
 
 // pastLine counts the outages and the problems of the last hour, if one of them preceded the console's start. It names
-// the keys that show them. A zoomed timeline has a missing record in this line instead.
+// the keys that show them, and says whether the record of a leader is missing. A zoomed timeline has the missing record
+// in this line instead.
 func (p *Page) pastLine(f page.Frame) string {
 	s, t := f.Snap, f.Theme
 	if !s.HasPast() || s.ProblemLog == nil {
@@ -89,7 +91,12 @@ func (p *Page) pastLine(f page.Frame) string {
 		counts = append(counts, textfmt.Count(problems, "problem"))
 		keys += " " + key("!") + " list"
 	}
-	text := " " + t.Paint(style.Focus, "Last hour:") + " " + strings.Join(counts, " and ")
+	head := "Last hour:"
 	since := ", starting " + component.FormatTime(s.At, first)
+	if slices.ContainsFunc(s.Past.Gaps, func(g history.Gap) bool { return g.Leader != "" && g.To > hourAgo.UnixMilli() }) {
+		head = "Last hour (incomplete):"
+		since = "" // the missing record may have an earlier problem
+	}
+	text := " " + t.Paint(style.Focus, head) + " " + strings.Join(counts, " and ")
 	return component.Cut(component.Fit(f.W, text+since+". "+keys, text+". "+keys), f.W, t.Glyphs.Ellipsis)
 }

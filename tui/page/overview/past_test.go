@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi/failover"
 	"baton/node/adminapi/history"
 	"baton/node/health"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -58,4 +60,64 @@ func TestRecordedProblemOffersNoRewind(t *testing.T) {
 	require.Contains(t, d.View(), "No record of problems from")
 	require.NotContains(t, d.View(), "rewind")
 	require.Contains(t, d.Send("enter").View(), "last 1h")
+}
+
+func TestFirstScreenSaysThatTheLastHourIsIncomplete(t *testing.T) {
+	d := attachedAfterANight(t)
+	s := d.Context.Snap
+	s.Past.Gaps[0].To = s.At.Add(-30 * time.Minute).UnixMilli()
+	s.Outages = []failover.Outage{{Start: s.At.Add(-30 * time.Minute)}, {Start: s.At.Add(-25 * time.Minute)}}
+	require.Regexp(t, `Last hour \(incomplete\): 2 outages and 1 problem\. +z +timeline +! +list`, d.View())
+}
+
+func TestProblemKeepsItsStartUnderANewLeader(t *testing.T) {
+	d := attachedAfterANight(t)
+	s := d.Context.Snap
+	s.Problems = []health.Problem{{
+		Kind: health.NoConsumers, Severity: health.Warning, Label: "nightly", Cause: "no consumers", Since: s.At.Add(-time.Minute),
+	}}
+	start := s.At.Add(-8 * time.Minute)
+	s.ProblemLog.Episodes = []history.Episode{{Kind: health.NoConsumers, Label: "nightly", Start: start}}
+	want := "since " + start.Format(time.TimeOnly) + " (8m00s): no consumers"
+	require.Contains(t, d.View(), want)
+	require.Contains(t, d.Send(page.OpenMsg{View: problemsView}).View(), want)
+}
+
+// attachedAfterARestart returns a console whose past has a lag of n2, and then a restart of all nodes.
+func attachedAfterARestart(t *testing.T) *pagetest.Driver {
+	d := attachedAfterANight(t)
+	s := d.Context.Snap
+	ago := func(minutes time.Duration) time.Time { return s.ProblemLog.Since.Add(-minutes * time.Minute) }
+	sample := func(from, to time.Duration, a history.Activity, behind uint64) history.Sample {
+		nodes := []history.NodeSample{{ID: "n1", Activity: a}, {ID: "n2", Activity: a, Behind: behind}, {ID: "n3", Activity: a}}
+		return history.Sample{From: ago(from).UnixMilli(), To: ago(to).UnixMilli() - 1, AfterGap: a == history.Starting, Nodes: nodes}
+	}
+	s.Past = &history.Past{Samples: history.History{
+		sample(50, 27, history.Following, 0),
+		sample(27, 25, history.Following, 2<<20),
+		sample(22, 21, history.Starting, 0),
+		sample(21, 0, history.Following, 0),
+	}}
+	s.Outages = []failover.Outage{{
+		Start: ago(25), Duration: 4 * time.Minute, LeaderBefore: "n3", LeaderAfter: s.Leader, EpochBefore: s.Epoch - 1, Epoch: s.Epoch,
+	}}
+	return d
+}
+
+func TestRestartMarksEachNodeAsDown(t *testing.T) {
+	view := attachedAfterARestart(t).Send("z").View()
+	for _, id := range []string{"n1", "n2", "n3"} {
+		require.Regexp(t, id+` .*follower.*✗`, view)
+	}
+}
+
+func TestLagIsNotLabelledBeyondALaterOutage(t *testing.T) {
+	require.Regexp(t, `was 2.* [▁-█]+│`, attachedAfterARestart(t).Send("z").View())
+}
+
+func TestEarlierTakeoverHasItsTime(t *testing.T) {
+	d := attachedAfterARestart(t)
+	s := d.Context.Snap
+	s.NodeByID("n3").State = data.StateDown
+	require.Contains(t, d.View(), "At "+s.LastOutage().End().Format(time.TimeOnly)+", "+s.Leader+" took over from n3.")
 }

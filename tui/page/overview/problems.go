@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"baton/node/adminapi/history"
 	"baton/node/health"
@@ -98,7 +99,7 @@ func (l *problemList) summaryRows(f page.Frame, h int, selected bool) (rows []pr
 			key = fmt.Sprintf("! %d more", len(list)-shown)
 		}
 		spareRows := h - len(rows) - (shown - i)
-		for _, line := range wrapCause(t, head, list[i].Cause, f.W-len(key)-3, min(1+spareRows, maxCauseRows)) {
+		for _, line := range wrapCause(t, head, causeText(f.Snap, &list[i]), f.W-len(key)-3, min(1+spareRows, maxCauseRows)) {
 			rows = append(rows, problemRow{text: line, index: i})
 		}
 		if i == shown-1 {
@@ -132,12 +133,32 @@ func listRows(f page.Frame, ended []*history.Episode, cursor, w, h int) []proble
 			return []problemRow{{text: head + endedText(f, e, label), index: i}}
 		}
 		head += problemHeading(f, &list[i], labelWidth)
-		for _, line := range wrapCause(f.Theme, head, list[i].Cause, w, min(maxCauseRows, h)) {
+		for _, line := range wrapCause(f.Theme, head, causeText(f.Snap, &list[i]), w, min(maxCauseRows, h)) {
 			rows = append(rows, problemRow{text: line, index: i})
 		}
 		return rows
 	}
 	return rowsAround(cursor, len(list)+len(ended), h, rowsOf)
+}
+
+// causeText returns the cause of a current problem. A leader dates a problem of the workload from its own promotion, so
+// an earlier start in the problem log replaces the duration in the cause.
+func causeText(s *data.Snapshot, p *health.Problem) string {
+	const tolerance = 2 * time.Second // the observers of one start differ by less
+	if s.ProblemLog == nil || !p.Kind.ConcernsWorkload() {
+		return p.Cause
+	}
+	for i := range slices.Backward(s.ProblemLog.Episodes) {
+		e := &s.ProblemLog.Episodes[i]
+		if e.Ended() || !e.IsOf(p) {
+			continue
+		}
+		if p.Since.Sub(e.Start) < tolerance {
+			break
+		}
+		return fmt.Sprintf("since %s (%s): %s", component.FormatTime(s.At, e.Start), e.DurationText(s.At), p.CauseWithoutDuration())
+	}
+	return p.Cause
 }
 
 // endedText returns the row of an ended problem, with its start and its duration.
