@@ -29,10 +29,10 @@ func (r *stepRecorder) Solve(context.Context) error {
 	return nil
 }
 
-// showStep delivers a copy of the live snapshot, in which a lesson is at the given step.
-func showStep(m *Model, step data.LessonStep) {
+// showStep delivers a copy of the live snapshot, in which a lesson is at the first of the given steps.
+func showStep(m *Model, steps ...data.LessonStep) {
 	s := *m.ctx.Live
-	s.Lesson = &data.Lesson{Name: "lab", Steps: []data.LessonStep{step}}
+	s.Lesson = &data.Lesson{Name: "lab", Steps: steps}
 	m.Update(snapshotMsg{snap: &s})
 }
 
@@ -106,4 +106,18 @@ func TestPaletteAcceptsGroups(t *testing.T) {
 		settle(t, m, "y")
 		require.Equal(t, strings.HasSuffix(says, "?"), len(source.did) == 1, query)
 	}
+}
+
+func TestTaskSaysWhenActionsCountAndHidesAnEarlierHint(t *testing.T) {
+	m := startModel(Config{Launched: true, Theme: plain(), Lesson: &stepRecorder{}}, tuitest.MustState("healthy"), 80, 24, "7")
+	task := data.LessonStep{Task: &lesson.TaskView{Text: "Repair it.", Open: true, ActionsMax: 20}, Hint: "Start it."}
+	showStep(m, task)
+	require.Contains(t, m.View(), "(0 of 20 used); the checks begin with the first one")
+	press(m, "h")
+	require.Contains(t, m.View(), "Start it.")
+
+	showStep(m, data.LessonStep{Ready: true}, task)
+	require.Contains(t, m.View(), "continue; your next action counts for the task")
+	showStep(m, task)
+	require.NotContains(t, m.View(), "Start it.")
 }

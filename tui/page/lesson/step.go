@@ -432,6 +432,10 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 	p.addParagraph(rankRequired, style.Text, s.Explain)
 	if !p.l.Watched && p.l.Talk == nil {
 		p.addBlankLine()
-		p.addEnterHint("continue")
+		next := "continue"
+		if p.l.NextActionIsTask() {
+			next += "; your next action counts for the task that follows"
+		}
+		p.addEnterHint(next)
 	}
 }

@@ -39,6 +39,9 @@ func (p *Page) reportTask() tea.Cmd {
 	l := p.ctx.Live.Lesson
 	before := p.task
 	p.task = l.OpenTask()
+	if before == nil && p.task != nil {
+		p.showHint = false // the hint of an earlier step must not reveal this solution
+	}
 	if before == nil || !l.InProgress() || l.Watched || p.ctx.Screen == page.LessonScreen {
 		return nil
 	}
@@ -65,10 +68,15 @@ func (p *textBuilder) addTask(s data.LessonStep) {
 		p.addParagraph(rankRequired, style.Dim, "The trainer solves this task.")
 	case task.Lost != "":
 		p.addWarning("No point, because " + task.Lost + ". The task stays open.")
-	case task.ActionsMax > 0:
-		p.addKeyHint("x", fmt.Sprintf("choose an action (%d of %d used)", len(task.Actions), task.ActionsMax))
 	default:
-		p.addKeyHint("x", "choose an action")
+		text := "choose an action"
+		if task.ActionsMax > 0 {
+			text += fmt.Sprintf(" (%d of %d used)", len(task.Actions), task.ActionsMax)
+		}
+		if !s.Acted {
+			text += "; the checks begin with the first one"
+		}
+		p.addKeyHint("x", text)
 	}
 }
 
