@@ -119,6 +119,12 @@ func (s *frozenSet) checkRecording(t *testing.T) {
 	s.check(t, "recording header", r.Header)
 	s.check(t, "recorded counts", []any{r.Len(), r.Time(r.Len() - 1), r.Truncated, last.Seq, last.EventsTotal, last.LogsTotal,
 		last.QueuesFrom, last.QueuesAt, last.QueuesInterval, last.Launched, last.WritesEnd, last.LeaderCommit})
+	storedEvents, _ := s.contents["recorded events"].([]any) // nil while the set is frozen
+	for _, stored := range storedEvents {
+		event := stored.(map[string]any) // the reader corrects the reason for a tie
+		event["text"] = strings.Replace(event["text"].(string),
+			"the logs are equal and it joined first", "it joined first of the nodes with the newest log", 1)
+	}
 	s.check(t, "recorded events", r.Events())
 	for i := range last.Queues {
 		last.Queues[i].Trend = nil // derived, and can hold NaN
