@@ -86,7 +86,7 @@ func TestUnreachableFollowerLosesATiedElection(t *testing.T) {
 			}
 			return ""
 		})
-		require.Contains(t, elected[0].Text, "more nodes can reach it")
+		require.Contains(t, elected[0].Text, "it is the most reachable")
 		require.Equal(t, "n3", c.Leader())
 		c.Traffic("later").Send(1)
 	})

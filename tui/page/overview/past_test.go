@@ -119,5 +119,5 @@ func TestEarlierTakeoverHasItsTime(t *testing.T) {
 	d := attachedAfterARestart(t)
 	s := d.Context.Snap
 	s.NodeByID("n3").State = data.StateDown
-	require.Contains(t, d.View(), "At "+s.LastOutage().End().Format(time.TimeOnly)+", "+s.Leader+" took over from n3.")
+	require.Contains(t, d.View(), "At "+s.LastOutage().End().In(s.At.Location()).Format(time.TimeOnly)+", "+s.Leader+" took over from n3.")
 }
